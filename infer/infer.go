@@ -49,8 +49,9 @@ type Options struct {
 	Values job.Values
 	// Invert exchanges light and dark.
 	Invert bool
-	// AsIs uses the whole image. Otherwise a model that was trained on single figures, such as MNIST's
-	// digits, cuts the figure out and centres it.
+	// AsIs uses the whole image. Otherwise a model of the built-in digits, of MNIST or of one of its
+	// relatives cuts the digit out and centres it. Other models always use the whole image. A model whose
+	// training script has a transform that Convoy cannot repeat needs AsIs, and images that have passed it.
 	AsIs bool
 	// Precision is "fp32", or "int16" to multiply 16-bit integers in the layers that gain from it.
 	// The default is that of the model's job. Another one changes the scores slightly.
@@ -170,10 +171,13 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 	if o.Threads < 0 || o.Threads > maxThreads {
 		return nil, fmt.Errorf("%d threads: want 1 to %d, or 0 for all cores", o.Threads, maxThreads)
 	}
-	if file.Card == nil {
+	if file.Card = file.Card.WithoutStrayFigure(file.Recipe.Data); file.Card == nil {
 		if file.Card, err = modelfile.CardOfRecipe(file.Recipe, file.Step); err != nil {
 			return nil, err
 		}
+	}
+	if err := file.Card.Input.CheckRepeatable("in Python, give predict the Dataset or its tensors; or apply that code to the images yourself, and add --as-is"); err != nil && !o.AsIs {
+		return nil, err
 	}
 	if has, want := file.Card.Kind(), file.Recipe.Data.Kind(); has.Has(target.Classes) && !want.Has(target.Classes) {
 		return nil, errors.New("its metadata has lost the scales of its targets: export it again from its run")

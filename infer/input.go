@@ -18,7 +18,7 @@ import (
 // These are the kinds of errors about an image. Test for them with errors.Is.
 var (
 	// ErrNotImage is for a file that is damaged, is not PNG, JPEG, GIF, BMP, WebP, TIFF or PNM, or
-	// needs Options.Values.
+	// needs Options.Values, also because the model's intensity window makes it blank.
 	ErrNotImage = preprocess.ErrNotImage
 	// ErrTooLarge is for an image that exceeds Options.MaxPixels or the memory.
 	ErrTooLarge = preprocess.ErrTooLarge
@@ -172,7 +172,10 @@ func (m *Model) prepare(ctx context.Context, s Source, in *Input) (err error) {
 		return failure.Mark(caught, ErrNotImage)
 	}
 	m.works.keep(w, m.cores.all())
-	return err
+	if err != nil {
+		return err
+	}
+	return in.fitted.Blank()
 }
 
 // MaxFileBytes is the largest size of an image's file in bytes.

@@ -221,3 +221,10 @@ func completeWireUnit(r *Recipe, f *File) { r.WireUnit = f.Wire.unit() }
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError })
 }
+
+func checkScriptTransform(f *File) error {
+	if s := f.ScriptTransform; len(s) > maxPath || !printable(s) {
+		return fmt.Errorf("script_transform %q: want one line of at most %d bytes", clip(s), maxPath)
+	}
+	return nil
+}

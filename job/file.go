@@ -19,6 +19,7 @@ type File struct {
 	Init         string  // initial weights; default InitAuto, the model's own method
 	Weights      Weights // default: no pretrained weights, no frozen layers
 	Pretrained   bool    // start from the model's pinned weights, whose address Parse puts into Weights.From
+	DropClasses  bool    // accept an update that lacks classes or targets of the model that it starts from
 	Data         Source
 	Input        Input     // default: original size, normalised as the model requires
 	Augment      Augment   // default: none

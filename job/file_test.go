@@ -147,7 +147,7 @@ func TestSet(t *testing.T) {
 	for o, want := range map[string]string{
 		"optimizer.lr=0":             "optimizer.lr=0: optimizer.lr 0: want a finite number above 0",
 		"optimizer.rl=1":             `optimizer.rl=1: unknown key "optimizer.rl", did you mean "optimizer.lr"?`,
-		"model.begin=he":             `model.begin=he: unknown key "model.begin": the keys here are name, auxiliary, init, layers, weights, pretrained, weights_key, weights_partial, freeze, update_statistics, loaded`,
+		"model.begin=he":             `model.begin=he: unknown key "model.begin": the keys here are name, auxiliary, init, layers, weights, pretrained, weights_key, weights_partial, drop_classes, freeze, update_statistics, loaded`,
 		"lr=1":                       `lr=1: unknown key "lr", did you mean "optimizer.lr"?`,
 		"epochs=many":                `epochs=many: epochs is "many": want a whole number`,
 		"epochs=":                    `epochs=: "" is not a value`,

@@ -35,6 +35,8 @@ type shared struct {
 	FocalGamma float32 `json:"focal_gamma,omitzero"`
 	// StopAfter ends the job with this epoch, although its schedule is planned for Epochs. Default: 0, no such end.
 	StopAfter int `json:"stop_after,omitempty"`
+	// ScriptTransform describes code of a training script that has changed each image, and that Convoy cannot repeat.
+	ScriptTransform string `json:"script_transform,omitempty"`
 }
 
 // keys declares all keys of a job file. A new key needs a field and a row, and TestEveryField says
@@ -237,6 +239,8 @@ var keys = []key{
 		omits(ViewsAlways).given("evaluation.flip=true"),
 	wholeKey("stop_after", func(f *File) *int { return &f.StopAfter }, 0, maxCount, "Ends the job with this epoch, while its schedule stays planned for all epochs. Written when a script leaves its epoch loop early.").or("0, after all epochs").
 		example("1"),
+	textKey("script_transform", func(f *File) *string { return &f.ScriptTransform }, checkScriptTransform, "Describes a fixed transform of a PyTorch script that Convoy cannot repeat. The model then refuses image files that have not passed it. Written by the Python package.").
+		example("invert").since(11),
 	wholeKey("early_stop.patience", func(f *File) *int { return &f.EarlyStop.Patience }, 0, maxCount, "Stops training after this many consecutive epochs without improvement. 0 disables early stopping.").
 		withGroup(),
 	floatKey("early_stop.min_delta", func(f *File) *float32 { return &f.EarlyStop.MinDelta }, notNegative, "A change must exceed this to count as an improvement. For accuracy, 0.01 is one percentage point.").
@@ -389,6 +393,11 @@ var keys = []key{
 		when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Key != "" }).given("model.weights=net").flag("weights-key", "key", "state dict to load if the weights file has several, such as teacher"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly.").
 		when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Partial }).given("model.weights=net"),
+	boolKey("model.drop_classes", func(f *File) *bool { return &f.DropClasses }, "Accepts an update whose data lacks classes or targets of the model that it starts from. The resolved job does not need it.").
+		when(func(f *File) bool {
+			return f.DropClasses && f.Weights.Loaded == Loaded{} && f.Schedule.Start == Start{}
+		}).since(11).
+		flag("drop-classes", "bool", "let an update forget the classes of --weights that its data lacks"),
 	listKey("model.freeze", "list of names", func(f *File) *[]string { return &f.Weights.Freeze }, quotedList, setFreeze, func(f *File) error { return Weights{Freeze: f.Weights.Freeze}.check() }, "Layers, blocks or patterns such as bn* to freeze. backbone means all but the last layer with weights, and ..NAME all up to that layer or block.").
 		flag("freeze", "layers", "comma-separated layers to freeze; backbone means all but the last layer with weights, and ..NAME means all up to NAME"),
 	listKey("model.update_statistics", "list of names", func(f *File) *[]string { return &f.UpdateStatistics }, quotedList, setUpdateStatistics, func(f *File) error { return checkLayerNames("model.update_statistics", f.UpdateStatistics) }, "Layers whose batch normalisations use and update batch statistics although model.freeze names them, as in PyTorch.").

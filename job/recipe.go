@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -101,9 +102,17 @@ type Data struct {
 // Labelled returns the number of training examples that have a label. They come first.
 func (d Data) Labelled() int { return d.Train - d.Unlabelled }
 
-// MayBeFigures reports whether a prediction may redraw an image like the examples, if these are single
-// figures. That would change the brightness of measured values.
-func (d Data) MayBeFigures() bool { return d.Photos == Reduction{} && d.Values == Values{} && !d.Exact }
+// digitSetName matches the built-in set, and MNIST and its relatives, also as folders of images or as a table.
+var digitSetName = regexp.MustCompile(`^(digits|[kq]?mnist(-png|-csv)?|emnist(-[a-z]+)?)$`)
+
+// IsDigitSet reports whether the set is a known one of handwritten characters, whose authors have cut out, scaled and
+// centred each of them. Only their models do the same to a photo. For any other set, the size and the position of
+// a shape may be what the network has learned. The size tells such a set from a user's folder of the same name.
+func (d Data) IsDigitSet() bool {
+	const side, minImages = 28, 42_000 // Kaggle's part of MNIST is the smallest
+	asPublished := d.Photos == Reduction{} && d.Values == Values{} && !d.Exact && d.Target == ""
+	return asPublished && digitSetName.MatchString(d.Name) && d.Height == side && d.Width == side && d.Train+d.Val+d.Test >= minImages
+}
 
 // TargetSeveral is the Target of a multi-label set, whose examples have any number of classes.
 const TargetSeveral = "several"

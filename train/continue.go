@@ -64,14 +64,14 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	} else if err != nil {
 		return nil, err
 	}
-	losses := predecessor.Losses(ctx, j.Set)
+	losses, dropped := predecessor.Losses(ctx, j.Set), predecessor.CheckClasses(ctx, file, j.Set, p.about.Recipe.Data)
 	j.Close()
 	if was := p.about.Recipe.Data; j.Recipe.Data.Manifest != was.Manifest && !names(overrides, "data") {
 		return nil, failure.Usagef("the data set %s in %s is not the one that %s was trained on: restore its files, or name the new data with --data-dir", was.Name, platform.Quote(j.File.Data.Dir), platform.Quote(name))
 	}
 	matched, err := p.matchClasses(j)
 	if err == nil {
-		err = p.matchScales(j)
+		err = cmp.Or(p.matchScales(j), dropped)
 	}
 	if err != nil {
 		return nil, failure.Usage(err)

@@ -73,8 +73,10 @@ func (l *loader) complete() (*data.Blob, error) {
 		return nil, nil
 	}
 	initial, err := l.load(recorded)
-	if err == nil && recorded.For == l.Recipe.LoadedFor() && recorded.Digest != l.Recipe.Weights.Loaded.Digest {
-		l.Notices.Add(notice.Notef("changed_weights", "the weights have changed since the job file was written: this job starts from the new ones"))
+	changed := err == nil && recorded.For == l.Recipe.LoadedFor() && recorded.Digest != l.Recipe.Weights.Loaded.Digest
+	if changed && f.Weights.From != "" && !f.Overridden("model.weights") {
+		return nil, f.Errorf("model.weights", "the weights have changed since the job file was written: "+
+			"use the job file in the run's folder, which has a copy of the earlier ones, or name the new ones with --weights")
 	}
 	return initial, err
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"convoy/infer"
-	"convoy/internal/data/imagefile"
 	"convoy/internal/text"
 )
 
@@ -49,16 +48,12 @@ type valueJSON struct {
 func (t *ticket) values(a infer.Answer) (j valuesJSON) {
 	for _, v := range a.Values() {
 		j.Values = append(j.Values, valueJSON{v.Name, v.Value, text.If(t.explain, v.Rounded()), v.OutOfRange})
-		j.Warning = warningOf(a)
+		j.Warning = a.Image.Unlike
 	}
 	if t.marks && j.Values != nil { // a classifier has these fields in its predictions
 		j.Unfamiliar, j.Distance = &a.Unfamiliar, &a.Distance
 	}
 	return j
-}
-
-func warningOf(a infer.Answer) string {
-	return cmp.Or(a.Image.Unlike, (a.Image.Lost & imagefile.LostInWindow).String())
 }
 
 // result returns the answer of /predict.
@@ -86,7 +81,7 @@ func (t *ticket) predictions(a infer.Answer) (list []predictionJSON) {
 		softmax = t.temperature.Softmax(a.Scores)
 	}
 	for _, c := range classes {
-		p := predictionJSON{Label: c.Name, Score: c.Probability, Warning: warningOf(a)}
+		p := predictionJSON{Label: c.Name, Score: c.Probability, Warning: a.Image.Unlike}
 		switch t.function {
 		case "softmax":
 			p.Score = softmax[c.Index]

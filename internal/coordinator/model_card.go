@@ -13,10 +13,10 @@ import (
 
 // measureCentredObjectSize returns the size in pixels of the single centred object, such as an MNIST
 // digit, that each image of a committed dataset shows. The model card records that size as
-// CardFacts.FigureBox. The result is 0 for other kinds of images. Only the first test examples are
+// CardFacts.FigureBox. The result is 0 unless it is a known set of digits. Only the first test examples are
 // read, and only if the manifest does not already rule such images out.
 func (s *shardService) measureCentredObjectSize(ctx context.Context, m core.Manifest) (uint32, error) {
-	if mean, _ := m.Moments(); !m.ForRecipe().MayBeFigures() || !figure.Possible(m.Height, m.Width, mean) {
+	if mean, _ := m.Moments(); !m.ForRecipe().IsDigitSet() || !figure.Possible(m.Height, m.Width, mean) {
 		return 0, nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

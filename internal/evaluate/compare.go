@@ -59,7 +59,7 @@ func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Sou
 			return e.CompareRuns(ctx, older, newer)
 		}
 	}
-	sets, err := opener.WithTargets(newer.Network.TargetNames()).ForBoth(ctx, from, [2]job.Recipe{older.Network.Recipe, newer.Network.Recipe})
+	sets, err := opener.ScoredBy(older.Network, newer.Network).ForBoth(ctx, from, [2]job.Recipe{older.Network.Recipe, newer.Network.Recipe})
 	if err != nil {
 		return nil, err
 	}

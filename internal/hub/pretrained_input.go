@@ -7,6 +7,7 @@ import (
 	"convoy/internal/job/card"
 	"convoy/internal/modelfile"
 	"convoy/internal/notice"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -37,6 +38,8 @@ func lacks(library string, in card.Input) string {
 	switch fit := inputOf(in).Fit; {
 	case in.Channels != 1 && in.Channels != 3:
 		return fmt.Sprintf("give a network %d channels", in.Channels)
+	case in.ScriptTransform != "":
+		return "repeat " + printable.Text(in.ScriptTransform) + " of the training script"
 	case in.Values.Bands != job.Bands{}:
 		return "choose the bands " + in.Values.Bands.String() + " of an image"
 	case in.Values != job.Values{}:

@@ -19,6 +19,7 @@
 // This package is in the lowest layer, because job and infer need it. So it works on JSON and plain values, and
 // cannot open a data set or a ledger. These readers of old data need more:
 //
+//   - api.JobRecord.StateDigest drops the digest of zeros that a paused or cancelled job may have recorded.
 //   - ps/control replays the Raft logs of all versions.
 //   - Under job.FirstDataRules, the readers and splitters of internal/data give a recorded job its earlier examples:
 //     see each use of DataRules.First, and the files on the first rules in the packages core, split and similar.
@@ -26,6 +27,7 @@
 //   - internal/data/rules/replay.go finds the labels of a recorded job that does not name their source. Current
 //     records rely on it too.
 //   - internal/runs/backfill.go computes figures that a job's status lacks from its ledger and its data set.
+//   - card.Card.WithoutStrayFigure keeps a model of a user's own shapes from redrawing them like digits.
 //   - internal/evaluate/scoring/card.go derives the model card of a checkpoint of releases 1 and 2 from its data set.
 //
 // A field that an old file merely lacks needs no migration if its zero value means "not recorded". That holds for

@@ -37,11 +37,12 @@ func (o Opener) Folder() string { return o.earlier.data.Dir }
 // the images in the form of its network, but both have the same examples in the same order. Unlike
 // ForRecipe it never repeats a job's splits: if the set has no test examples, all are test examples.
 func (o Opener) ForBoth(ctx context.Context, from job.Source, recipes [2]job.Recipe) (sets [2]*data.Set, err error) {
-	o.values = recipes[0].Data.Values
+	o.values, o.model = recipes[0].Data.Values, o.inputOfScorer(0)
 	if sets[0], err = o.toEvaluate(ctx, fileFor(from, recipes[0]), true); err != nil {
 		return sets, err
 	}
-	o.values, o.Notify = recipes[1].Data.Values, nil // the notes would be the same
+	o.values, o.model = recipes[1].Data.Values, o.inputOfScorer(1)
+	o.Notify = nil // the notes would be the same
 	if sets[1], err = o.toEvaluate(ctx, fileFor(from, recipes[1]), true); err != nil {
 		return sets, errors.Join(err, sets[0].Close())
 	}

@@ -9,6 +9,8 @@ import (
 	"convoy/data"
 	"convoy/internal/data/decode"
 	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
+	"convoy/internal/system/failure"
 	"convoy/job"
 )
 
@@ -31,19 +33,20 @@ func (o Opener) Shown(ctx context.Context, from job.Source, side int) (*data.Set
 	return o.dataWith(ctx, &f, optionsOf(f))
 }
 
-// WithTargets returns an opener for which the targets of a regression model are the default of --target-column.
-func (o Opener) WithTargets(names []string) Opener {
-	o.targets = names
+// ScoredBy returns an opener of sets that these networks will score. A folder's images get the preprocessing of a
+// prediction. If the last network is a regression model, its targets are the default of --target-column.
+func (o Opener) ScoredBy(networks ...*scoring.Network) Opener {
+	o.scorers = networks
 	return o
 }
 
 // targetColumn returns that default. The earlier run's own folder needs none, because it is read as in that run.
 func (o Opener) targetColumn(f job.File) string {
 	dir := folderOf(f)
-	if dir == "" || dir == o.earlier.data.Dir || data.IsImported(dir) || f.Data.Table.LabelColumn != "" {
+	if len(o.scorers) == 0 || dir == "" || dir == o.earlier.data.Dir || data.IsImported(dir) || f.Data.Table.LabelColumn != "" {
 		return ""
 	}
-	return strings.Join(o.targets, ",")
+	return strings.Join(o.scorers[len(o.scorers)-1].TargetNames(), ",")
 }
 
 // ForRecipe opens a data set for a network that was trained by r. It converts a folder's images as
@@ -71,7 +74,7 @@ func (o Opener) ForRecipe(ctx context.Context, from job.Source, r job.Recipe) (*
 func (o Opener) forRecipe(ctx context.Context, from job.Source, r job.Recipe) (*data.Set, error) {
 	f, was := fileFor(from, r), r.Data
 	f.Sampling = r.Sampling // which decides the order of the examples
-	o.values = was.Values
+	o.values, o.model = was.Values, o.inputOfScorer(0)
 	set, err := o.toEvaluate(ctx, f, true)
 	o.Notify = nil // further attempts read the same files
 	if err != nil || scoring.SameSet(set.Manifest, was) {
@@ -141,7 +144,25 @@ func (o Opener) toEvaluate(ctx context.Context, f job.File, whole bool) (*data.S
 	}
 	options := optionsOf(f)
 	options.HugeBytes, options.Whole, options.Recorded = 0, whole, own
-	return o.dataWith(ctx, &f, options)
+	if whole && !own {
+		options.Model = o.model
+	}
+	set, err := o.dataWith(ctx, &f, options)
+	if err != nil || options.Model == nil || set.Manifest.Exact {
+		return set, err
+	}
+	if err := options.Model.CheckRepeatable("evaluate it in Python, on a Dataset with that code"); err != nil {
+		return nil, errors.Join(failure.Usage(err), set.Close())
+	}
+	return set, nil
+}
+
+// inputOfScorer returns the preprocessing that the file of a network of ScoredBy records, or nil.
+func (o Opener) inputOfScorer(i int) *card.Input {
+	if i >= len(o.scorers) {
+		return nil
+	}
+	return o.scorers[i].RecordedInput()
 }
 
 // waysToDivide has the settings that change a set's splits, but are not part of a recipe.

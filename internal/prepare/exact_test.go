@@ -108,7 +108,7 @@ func TestExactSets(t *testing.T) {
 			}
 		}
 		n, steps := differing(t, j, filepath.Dir(path), data.Test)
-		if n > 0 || strings.Join(steps, " ") != "orient background channels fit normalize" || j.Recipe.Data.MayBeFigures() {
+		if n > 0 || strings.Join(steps, " ") != "orient background channels fit normalize" || j.Recipe.Data.IsDigitSet() {
 			t.Errorf("%+v: %d predictions differ, with the steps %q", c.script, n, steps)
 		}
 		checkRecognised(t, j, path)

@@ -7,6 +7,8 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/evaluate/scoring"
+	"convoy/internal/job/card"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
@@ -47,9 +49,10 @@ type Opener struct {
 
 	earlier earlierReading // see Like
 	origin  origin
-	values  job.Values // of the network that the images are for
-	held    *data.Set  // see ForVisitor
-	targets []string   // see WithTargets
+	values  job.Values         // of the network that the images are for
+	model   *card.Input        // of that network, if it only scores them
+	held    *data.Set          // see ForVisitor
+	scorers []*scoring.Network // see ScoredBy
 }
 
 func (o Opener) tell(notices ...notice.Notice) {

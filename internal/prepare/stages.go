@@ -28,7 +28,7 @@ const (
 	toTrain    use = 1 << iota // Opener.Job and Opener.Sweep
 	toCheck                    // Opener.Resolve
 	forVisitor                 // Opener.ForVisitor; its stages must open no path that the job names
-	toRepeat                   // a run's job whose weights are gone; readWeights has prepared it from the run's copy
+	toRepeat                   // a run's job; readWeights has prepared it from the run's copy of its weights
 )
 
 // A stage is one step of a preparation, and says which uses need it.
@@ -55,6 +55,7 @@ func (p *preparation) stages() []stage {
 		{p.checkTeacher, toTrain | toCheck},
 		{p.checkConverted, toTrain},
 		{p.compareWithRun, toTrain},
+		{p.checkDroppedClasses, toTrain},
 		{p.compareWithPredecessor, toTrain},
 		// The resolver asks for the remaining facts. The recipe is then complete.
 		{p.finishResolving, toTrain | toCheck | forVisitor},

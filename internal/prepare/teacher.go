@@ -147,6 +147,9 @@ func (t *teacherModel) check(f job.File, set *data.Set, tell func(...notice.Noti
 	if _, err := compute.MatchClassesToOutputs(t.card, set.Manifest); err != nil {
 		return failure.Usage(f.Errorf("teacher.from", "%w", err))
 	}
+	if err := t.card.Input.CheckRepeatable("train the student in Python, on a Dataset with that code"); err != nil && !set.Manifest.Exact {
+		return failure.Usage(f.Errorf("teacher.from", "%w", err))
+	}
 	tell(t.unfinished...)
 	if set.Manifest.Unlabelled > 0 && t.card.Calibration.Summary == nil {
 		tell(notice.Notef("uncalibrated_teacher", "the teacher is not calibrated, so it also labels images of none of the classes").Advise("%s", t.calibrate))

@@ -45,25 +45,28 @@ func (p *preparation) readWeights(ctx context.Context) error {
 	return failure.Usage(p.weights.source.Check(p.resolution.File))
 }
 
-// read sets g.source. If the weights are gone and the job file is that of a run, it returns that job
-// instead.
+// read sets g.source. If the job file is that of a run which has a copy of its weights, it returns that job instead.
+// The original may have been replaced since, unless it is a published one, whose revision the job file names.
 func (c *cache) read(ctx context.Context, r *resolve.Resolution, g *initialWeights) (stored *Job, err error) {
 	from, path, missing := r.File.Weights.From, g.path, g.missing
 	r.Facts.WeightsAt = cmp.Or(path, from)
 	if err := r.Resolve(); err != nil || g.source != nil {
 		return nil, err
 	}
+	isPublished := g.model != nil && path == ""
 	if g.model != nil {
 		path, missing = c.published(ctx, g)
 	}
-	if missing == nil {
+	if !isPublished || missing != nil {
+		if j, ok := c.withStoredWeights(ctx, r.File); ok {
+			c.tell(notice.Notef("stored_weights", "the job starts from the copy of %s in the run's folder", platform.Quote(from)))
+			return &j, nil
+		}
+	}
+	switch {
+	case missing == nil:
 		return nil, c.open(ctx, g, path)
-	}
-	if j, ok := c.withStoredWeights(ctx, r.File); ok {
-		c.tell(notice.Notef("stored_weights", "%s is not on this machine: the job starts from the copy of its weights in the run's folder", platform.Quote(from)))
-		return &j, nil
-	}
-	if g.model != nil || !MayBeJob(from) {
+	case g.model != nil || !MayBeJob(from):
 		return nil, missing
 	}
 	return nil, c.weightsOfJob(ctx, g, from, missing)
@@ -105,7 +108,7 @@ func (g *initialWeights) describe(s *weights.Source) {
 // withStoredWeights opens the job file of a run with the weights in the run's folder. It fails if a
 // setting has changed that they depend on.
 func (o Opener) withStoredWeights(ctx context.Context, f job.File) (j Job, ok bool) {
-	if !f.NamesModel() { // a run's job file does
+	if !f.NamesModel() || f.Overridden("model.weights") { // a run's job file names its model
 		return j, false
 	}
 	blob, err := scoring.Start(filepath.Dir(f.At("")), f.Recipe(job.Data{}).Stored())

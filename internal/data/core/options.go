@@ -7,6 +7,7 @@ import (
 
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/imagefile"
+	"convoy/internal/job/card"
 	"convoy/internal/job/reading"
 	"convoy/job"
 )
@@ -87,6 +88,9 @@ type Options struct {
 	Layout job.Layout
 	// Values are those of a network that the set is read for. Layout's take precedence.
 	Values job.Values
+	// Model, if not nil, is the preprocessing of a model that will score the set. Image files then get what a
+	// prediction gives them: digits are redrawn, and a file that the intensity window makes blank cannot be read.
+	Model *card.Input
 	// Recorded reads the set of a run again. Files with several plausible meanings are otherwise an
 	// error. With Recorded they get the meaning that a run without these options has given them.
 	Recorded bool
@@ -173,9 +177,9 @@ func (o Options) reduces(s dataset.Shape, n int) bool {
 func (o Options) forReader() dataset.Options {
 	values, _ := o.Layout.Values() // check has read them
 	return dataset.Options{
-		Outputs: o.Outputs,
-		Form:    dataset.Form{Background: o.background(), Values: values.Or(o.Values), RGB: o.RGB, Height: o.Height, Width: o.Width},
-		Format:  o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
+		Outputs: o.Outputs, Model: o.Model,
+		Form:   dataset.Form{Background: o.background(), Values: values.Or(o.Values), RGB: o.RGB, Height: o.Height, Width: o.Width},
+		Format: o.Format, TestSplit: o.TestSplit, Scratch: o.Scratch, PhotoCache: o.PhotoCache,
 		Coarse: o.Coarse, SkipBroken: o.SkipBroken || o.SkipDamaged, OnlyDamaged: o.SkipDamaged && !o.SkipBroken, Nested: o.Nested, FitHeight: o.FitHeight, FitWidth: o.FitWidth,
 		Whole: o.Whole, InOrder: o.InOrder, Table: o.Table, Layout: o.Layout, Recorded: o.Recorded, Rules: o.Rules, Corrected: o.Corrected,
 		NoVal: o.Val == job.ValidationNone, Side: max(o.side(), o.Side), KeepAspect: o.KeepAspect || o.Side > 0, Reduces: o.reduces, Filled: o.Background == "", FitFor: o.FitFor,

@@ -3,6 +3,7 @@ package dataset
 import (
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/resize"
+	"convoy/internal/job/card"
 	"convoy/job"
 )
 
@@ -54,6 +55,8 @@ type Options struct {
 	// Summary, if not nil, replaces the pixels of each image file by bytes of one length. Files
 	// may then have any size, and those that cannot be read are skipped.
 	Summary func(m resize.Planes) []byte
+	// Model is as in core.Options.
+	Model *card.Input
 	// Filled means that Background is a default, not the user's choice.
 	Filled bool
 	// Begin reports the start of a stage with total units, or 0 if that is

@@ -20,7 +20,7 @@ var fileBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // useCache makes c keep its results for a set of n files in dir, unless that is "".
 func (c *conversion) useCache(dir string, n int) {
-	if c.summary == nil {
+	if c.summary == nil && c.redraws == nil {
 		c.cache = openPhotoCache(dir, cacheLimit, c.settings(), n)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/data/external"
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/photo"
+	"convoy/internal/data/preprocess"
 	"convoy/internal/data/resize"
 	"convoy/internal/data/tree"
 	"convoy/internal/job/coding"
@@ -47,6 +48,8 @@ type conversion struct {
 	outside *outside                   // nil starts no converter
 	// reduced, if not nil, sees each image that has become a stored photo.
 	reduced func(m *imagefile.Image, stored []byte)
+	// redraws, if not nil, takes the place of resizing, for a model of digits.
+	redraws *preprocess.Files
 
 	prepared func(name string) bool // List.Prepared, if the set is exact
 	lossless bool                   // the file at hand is prepared
@@ -161,6 +164,10 @@ func (c conversion) pixels(content []byte, h imagefile.Header) ([]byte, read, er
 		return nil, read{}, err
 	}
 	pixels, s := p.Pixels, dataset.Shape{Channels: p.Channels, Height: p.Height, Width: p.Width}
+	if c.redraws != nil {
+		m := c.redraws.Example(s.Planes(pixels))
+		pixels, s = m.Pixels, dataset.Shape{Channels: m.Channels, Height: m.Height, Width: m.Width}
+	}
 	if c.Height != 0 && (c.Height != s.Height || c.Width != s.Width) {
 		pixels = resize.Image(pixels, s.Channels, s.Height, s.Width, c.Height, c.Width)
 		s.Height, s.Width = c.Height, c.Width

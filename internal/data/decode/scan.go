@@ -71,6 +71,9 @@ func (s *List) scan(ctx context.Context, o tree.Request) (dataset.Set, error) {
 	if err != nil {
 		return dataset.Set{}, err
 	}
+	if o.Model != nil {
+		s.refuseBlank(o.Model, to.Values.Intensity)
+	}
 	if err := s.checkDrawsAreReadable(); err != nil {
 		return dataset.Set{}, err
 	}

@@ -59,6 +59,9 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 	if o.Summary != nil {
 		return to, nil
 	}
+	if redrawsDigits(o) {
+		return s.redrawing(to, o)
+	}
 	if o.Height != 0 && !o.KeepAspect {
 		return to, o.Fits(s.set(dataset.Shape{Channels: 1, Height: o.Height, Width: o.Width}), len(s.Files))
 	}

@@ -174,6 +174,14 @@ func (f *Files) fit(w *Work, dst *Fitted, h imagefile.Header, file []byte, decod
 	return nil
 }
 
+// Blank returns an error if the intensity window has left so little of the image that an answer would be arbitrary.
+func (f Fitted) Blank() error {
+	if f.Lost&imagefile.LostInWindow == 0 {
+		return nil
+	}
+	return failure.Mark(coding.BlankError(f.Values.Intensity, f.Unlike), ErrNotImage)
+}
+
 // keptBytes is the largest photo whose memory a Work keeps for the next one.
 const keptBytes = 16 << 20
 
@@ -263,6 +271,9 @@ func (f *Files) notice(dst *Fitted, lost imagefile.Loss, c coding.File) {
 		dst.Lost &^= imagefile.LostInWindow
 	}
 }
+
+// Example returns the example that an image becomes if all training examples have one size. An evaluation stores it.
+func (f *Files) Example(m resize.Planes) resize.Planes { return f.squashed(new(Fitted), m) }
 
 // squashed gives an image the size of the examples, and its figure their form.
 func (f *Files) squashed(dst *Fitted, m resize.Planes) resize.Planes {

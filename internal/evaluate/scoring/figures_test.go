@@ -4,70 +4,46 @@ import (
 	"image/color"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"convoy/infer"
 	"convoy/internal/data/core"
-	"convoy/internal/formats/rundir"
+	"convoy/internal/modelfile"
 	"convoy/internal/test/digitphotos"
 )
 
-// some is a split of the first examples of another, each as change leaves it.
+// some is a split of the first examples of another.
 type some struct {
 	core.Split
-	n      int
-	change func(pixels []byte)
+	n int
 }
 
 func (s some) Len() int { return s.n }
 
-func (s some) Example(i int, pixels []byte) int {
-	label := s.Split.Example(i, pixels)
-	s.change(pixels)
-	return label
-}
-
-// TestFigures: the examples in a run's folder tell whether the figure of an image is looked
-// for, and how large it is shown.
-func TestFigures(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func([]byte)
-		want   bool
-	}{
-		"digits": {func([]byte) {}, true},
-		"dark on light": {func(p []byte) {
-			for i := range p {
-				p[i] = 255 - p[i]
-			}
-		}, false},
-		"objects that fill their pictures": {func(p []byte) { clear(p); p[14], p[28*27+14], p[28*14+14] = 255, 255, 255 }, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			about := core.Manifest{Name: "own", Classes: 10, Channels: 1, Height: 28, Width: 28}
-			set, err := core.ImportInShards(about, some{core.Digits().Train, 900, c.change}, some{core.Digits().Test, 600, c.change}, 200_000)
-			if err != nil {
-				t.Fatal(err)
-			}
-			dir, _ := runOn(t, set)
-			if _, found := mustOpen(t, dir).figures(); found != c.want {
-				t.Errorf("figures are looked for: %v, want %v", found, c.want)
-			}
-			if !c.want {
-				return
-			}
-			shards, err := os.ReadDir(filepath.Join(dir, rundir.Data, "shards"))
-			if err != nil || len(shards) < 5 {
-				t.Fatalf("%d shards, %v", len(shards), err)
-			}
-			for _, s := range shards {
-				if err := os.RemoveAll(filepath.Join(dir, rundir.Data, "shards", s.Name())); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if _, found := mustOpen(t, dir).figures(); found {
-				t.Error("figures are looked for without examples")
-			}
-		})
+// Only a model of a known digit set redraws an image. The size and the place of other shapes may be their label.
+func TestOnlyDigitSetsAreRedrawn(t *testing.T) {
+	own, err := core.Import(core.Manifest{Name: "mnist", Classes: 10, Channels: 1, Height: 28, Width: 28}, some{core.Digits().Train, 900}, some{core.Digits().Test, 600})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, _ := runOn(t, own)
+	shapes, digits := mustOpen(t, dir), mustOpen(t, write(t, "lenet-relu", core.Digits().Manifest))
+	if _, redraws := shapes.figures(); redraws {
+		t.Error("a user's small set is taken for MNIST")
+	}
+	stored, err := digits.Card()
+	if err != nil || stored.Input.Figure.Box == 0 {
+		t.Fatalf("the digits have the card %+v; %v", stored, err)
+	}
+	// Release 8 recorded the step for a user's shapes too.
+	file := modelfile.Model{Recipe: shapes.Recipe, Net: shapes.Net, Params: shapes.Params, Card: stored}
+	opened, err := OfModel("shapes", file)
+	if err != nil || opened.RecordedInput().Figure.Box != 0 {
+		t.Errorf("a stored model of shapes still redraws them; %v", err)
+	}
+	if m, err := infer.New(file, infer.Options{}); err != nil || strings.Contains(m.Describe().Preparation, "figure") {
+		t.Errorf("package infer still redraws them; %v", err)
 	}
 }
 

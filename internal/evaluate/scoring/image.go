@@ -5,6 +5,7 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/data/figure"
+	"convoy/internal/job/card"
 	"convoy/job"
 )
 
@@ -21,11 +22,19 @@ func (t *Network) TrainedOnDark() bool {
 	return mean[0] < 0.5
 }
 
+// RecordedInput returns the preprocessing in the network's file, or nil for a checkpoint of releases 1 and 2.
+func (t *Network) RecordedInput() *card.Input {
+	if t.card == nil {
+		return nil
+	}
+	return &t.card.Input
+}
+
 // figures returns the form of the examples that the network was trained on, if they are single
 // figures like MNIST's: grey, light on black, centred, and with black all around. ok is false
 // for other data sets, and if no examples are available.
 func (t *Network) figures() (form figure.Form, ok bool) {
-	if !t.Recipe.Data.MayBeFigures() {
+	if !t.Recipe.Data.IsDigitSet() {
 		return figure.Form{}, false
 	}
 	if t.card != nil {
@@ -50,7 +59,7 @@ func (t *Network) figures() (form figure.Form, ok bool) {
 // FigureTrouble returns why images cannot be given the form of the examples, although those may be
 // single figures. Then whole images are used.
 func (t *Network) FigureTrouble() error {
-	if t.card == nil && t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.MayBeFigures() {
+	if t.card == nil && t.Recipe.Data.Channels == 1 && t.manifest == nil && t.Recipe.Data.IsDigitSet() {
 		return fmt.Errorf("the data set %s that the network was trained on is not near %s", t.Recipe.Data.Name, t.File)
 	}
 	if _, ok := t.figures(); !ok && t.examples != nil && t.examples.Err() != nil {

@@ -93,7 +93,8 @@ func openFile(path string) (*Network, error) {
 
 // OfModel returns the network of a model that has been read. file names it in messages.
 func OfModel(file string, m modelfile.Model) (*Network, error) {
-	t := &Network{File: file, Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, footprint: footprintOf(m.Net), card: m.Card}
+	t := &Network{File: file, Recipe: m.Recipe, Step: m.Step, Digest: m.Digest, Net: m.Net, Params: m.Params, footprint: footprintOf(m.Net)}
+	t.card = m.Card.WithoutStrayFigure(m.Recipe.Data)
 	t.names, t.searches = ClassNamesOf(core.Manifest{Classes: m.Recipe.Data.Classes}), []func() error{t.findData}
 	if c, in := m.Card, m.Net.Input(); c != nil {
 		if err := c.Fits(in.C, in.H, in.W, m.Net.Classes()); err != nil {

@@ -60,11 +60,22 @@ type Card struct {
 // does not say: Thresholds, Scales, Input.Files, Input.Figure, and Input.Background unless the examples are photos.
 func New(r job.Recipe, t int, in job.Input, classes []string, mean, std []float64) *Card {
 	c := &Card{Input: trained(in, r.Data, mean, std), Outputs: r.Data.Classes, Classes: classes, Several: r.Data.Several()}
-	c.Input.Views = Views(r.Views(t))
+	c.Input.Views, c.Input.ScriptTransform = Views(r.Views(t)), r.ScriptTransform
 	if class := slices.Index(classes, r.Positive); class >= 0 && r.Positive != "" {
 		c.Positive = &class
 	}
 	return c
+}
+
+// WithoutStrayFigure returns the stored card of a model that was trained on d, without the step that redraws a
+// digit unless d is a digit set. Releases 3 to 8 recorded that step for any centred shapes on black. c may be nil.
+func (c *Card) WithoutStrayFigure(d job.Data) *Card {
+	if c == nil || c.Input.Figure == (Figure{}) || d.IsDigitSet() {
+		return c
+	}
+	whole := *c
+	whole.Input.Figure = Figure{}
+	return &whole
 }
 
 // Kind returns the kind of the model's targets.

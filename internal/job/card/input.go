@@ -2,8 +2,10 @@ package card
 
 import (
 	"cmp"
+	"fmt"
 
 	"convoy/internal/job/coding"
+	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -13,6 +15,8 @@ type Input struct {
 	// Files describes the training files, with what their readers have done to the stored numbers. It is no
 	// step of its own, because each file's header decides that. Earlier releases have not recorded it.
 	Files coding.Files `json:"files,omitzero"`
+	// ScriptTransform is job.File.ScriptTransform. Its user must apply that code, because Convoy cannot.
+	ScriptTransform string `json:"script_transform,omitempty"`
 	// Values chooses the bands of a file, and maps numbers of more than 8 bits to pixels.
 	Values job.Values `json:"values,omitzero"`
 	// Background is the colour behind transparent pixels: white, black or BackgroundAuto.
@@ -26,7 +30,7 @@ type Input struct {
 	// Centre is the height and width at which a job without input.fit sees photos. The largest
 	// box with this aspect ratio in the photo's centre is resized to it, with the bilinear filter.
 	Centre [2]int `json:"centre,omitzero"`
-	// Figure is not zero if the examples are single figures, like MNIST's.
+	// Figure is not zero if the examples are those of a known set of digits, such as MNIST.
 	Figure Figure `json:"figure,omitzero"`
 	// Stored is the height and width of the examples, if all have one size and are then fitted or
 	// resized. An image is first squashed to it, with StoredFilter.
@@ -157,6 +161,15 @@ func (in Input) Trained() coding.Trained {
 	return coding.Trained{Files: in.Files, Window: in.Values.Intensity}
 }
 
+// CheckRepeatable returns an error if the steps cannot turn an image file into what the network has trained on.
+// remedy says what the caller's user can do instead.
+func (in Input) CheckRepeatable(remedy string) error {
+	if in.ScriptTransform == "" {
+		return nil
+	}
+	return fmt.Errorf("the model was trained by a script, and Convoy cannot repeat %.200s: %s", printable.Text(in.ScriptTransform), remedy)
+}
+
 // Size returns the height and width of the network's input, with its border.
 func (in Input) Size() (height, width int) { return in.Height + 2*in.Pad, in.Width + 2*in.Pad }
 
@@ -187,6 +200,7 @@ func (in Input) Steps() (names []string) {
 		name    string
 		applies bool
 	}{
+		{"script_transform", in.ScriptTransform != ""},
 		{"orient", true},
 		{"values", in.Values != job.Values{}},
 		{"background", true},

@@ -31,11 +31,20 @@ func (t Trained) Notice(d Files, used job.Intensity) string {
 	return ""
 }
 
-// IsUsual reports whether an image lies within the window, at the level of the training images. It may
-// then be flat for a good reason, like an empty field among sparse images.
+// IsUsual reports whether an image is at the level of the training images. It may then be blank for a good reason, like
+// an empty field among sparse images, or a slice of air in a narrow window for CT.
 func (t Trained) IsUsual(l Look, used job.Intensity) bool {
 	shade := 1 / used.Scale()
-	return used == t.Window && l.Within(used) && t.Levels != [2]float32{} && l.Level >= t.Levels[0]-shade && l.Level <= t.Levels[1]+shade
+	comparable := l.Known && len(used.Windows()) == 1 && used == t.Window && t.Levels != [2]float32{}
+	return comparable && l.Level >= t.Levels[0]-shade && l.Level <= t.Levels[1]+shade
+}
+
+// BlankError returns the error for an image that a window makes blank. cause is its Notice, which may be "".
+func BlankError(used job.Intensity, cause string) error {
+	if cause != "" {
+		return fmt.Errorf("the intensity window %v makes the image blank, because %s", used, cause)
+	}
+	return fmt.Errorf("the intensity window %v makes the image blank: set one that has its values with --intensity LOW:HIGH", used)
 }
 
 // lacksSteps finds files without the header that has changed the training files' values, such as arrays from Python.

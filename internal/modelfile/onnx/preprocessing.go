@@ -30,6 +30,9 @@ var omitted = []string{"orient", "background", "reduce", "figure"}
 // EncodeWithPreprocessing is Encode for a graph that follows a card. Its input "image" is one image
 // of any size, as [height][width][3] bytes, or floats if TakesValues says so. See answers for its outputs.
 func EncodeWithPreprocessing(model nn.Chain, net *nn.Net, params []float32, c *card.Card, metadata map[string]string) ([]byte, error) {
+	if err := c.Input.CheckRepeatable("export the network alone, and apply that code before it"); err != nil {
+		return nil, err
+	}
 	if n := c.Input.Channels; n != 1 && n != 3 {
 		return nil, fmt.Errorf("the network takes %d channels, but an RGB image gives 1 or 3: export it without preprocessing", n)
 	}

@@ -102,6 +102,13 @@ class Model:
             else:
                 yield image
 
+    def _transformed(self, images: Any) -> dict[str, Any]:
+        """Returns the flag which says that images have passed the script's own transform, as a Dataset's items have."""
+        each = images if isinstance(images, list | tuple) else [images]
+        are_tensors = all(_arrays.is_array(image) and _arrays.as_numpy(image).dtype.kind == "f" for image in each)
+        are_items = _data.is_dataset(images) or are_tensors
+        return {"as_is": True} if are_items and "script_transform" in self._card() else {}
+
     def _reading(self, flags: Mapping[str, Any]) -> ModelReading:
         def text(name: str) -> str:
             given = _flags.arguments({name: flags.get(name)})
@@ -122,7 +129,7 @@ class Model:
 
         If an image cannot be read, the exception's `result` has the predictions for the others.
         """
-        network, flags = self._target(flags)
+        network, flags = self._target(self._transformed(images) | flags)
         complete = flags.get("top") is None and flags.get("all_scores") is not False
         if flags.get("out") is not None:
             raise TypeError(
@@ -144,7 +151,7 @@ class Model:
 
     def embed(self, images: Images, **flags: Any) -> Embeddings:
         """Returns the images' feature vectors, as `model embed` does. `out` also keeps them as a .npy file."""
-        network, flags = self._target(flags)
+        network, flags = self._target(self._transformed(images) | flags)
         with _images.scratch() as folder:
             paths = self._paths(images, folder, flags)
             flags["out"] = os.path.abspath(flags.get("out") or os.path.join(folder, "embeddings.npy"))
@@ -218,7 +225,7 @@ class Model:
         return self._draw("model features", image, flags)
 
     def _draw(self, command: str, image: Image | None, flags: Mapping[str, Any]) -> Picture:
-        network, flags = self._target(flags)
+        network, flags = self._target(self._transformed(image) | dict(flags))
         with _images.scratch() as folder:
             paths = [] if image is None else self._paths([image], folder, flags)
             return draw(command, network, *paths, flags=flags)

@@ -468,3 +468,38 @@ def test_what_the_package_finds_stays_with_the_run(capsys):
     for same in run, convoy.open(run.path), convoy.train(resume=run.path, epochs=2, threads=1):
         (caution,) = (c for c in same.cautions if c.kind == "python_unrepeatable_transform")
         assert (caution.weight, caution.remedy) == ("caution", "give predict the Dataset or its tensors")
+
+
+class Brightened(ImageFolder):
+    def __getitem__(self, k):
+        image, label = super().__getitem__(k)
+        return image.sqrt(), label
+
+
+@pytest.mark.parametrize("own", ["transform", "code"])
+def test_a_model_refuses_files_that_have_not_passed_the_scripts_transform(folder, own):
+    def split(name):
+        if own == "code":
+            return Brightened(folder / name, T.Compose([T.Resize((8, 8)), T.ToTensor()]))
+        return ImageFolder(folder / name, T.Compose([T.Resize((8, 8)), T.Lambda(ImageOps.invert), *NORMALISE]))
+
+    data = {name: DataLoader(split(name), 8) for name in ("train", "test")}
+    run = convoy.train(model=network(), data=data, epochs=2, threads=1)
+    test = split("test")
+    answers = run.predict(test).labels
+    right = [answer == test.classes[label] for answer, label in zip(answers, test.targets, strict=True)]
+    assert np.mean(right) == pytest.approx(run.test_accuracy)
+    assert run.predict([test[0][0]]).labels == answers[:1]
+    assert run.evaluate(data=test).test_accuracy == run.test_accuracy
+    run.export("copy.safetensors")
+    run.export("network.onnx")
+    for refused in (
+        lambda: run.predict(folder / "test"),
+        lambda: run.predict(Image.open(test.samples[0][0])),
+        lambda: convoy.open("copy.safetensors").predict(folder / "test"),
+        lambda: run.evaluate(data=folder / "test"),
+        lambda: run.export("whole.onnx", with_preprocessing=True),
+        lambda: convoy.train(data=folder, teacher=run.path, epochs=1, threads=1),
+    ):
+        with pytest.raises(convoy.BadInput, match="cannot repeat the Dataset's transforms"):
+            refused()

@@ -4,6 +4,7 @@ package commands
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -91,8 +92,14 @@ func TestAnUpdateNamesTheClassesThatItLacks(t *testing.T) {
 	says(t, 0, "train --data spring --epochs 2 --out first"+onColours)
 
 	const lacks = `lacks 1 of the 3 classes of the earlier one: "blue"`
-	says(t, 0, "train --data autumn --weights first --epochs 1 --out second", lacks)
-	says(t, 0, "train --resume first --data autumn --epochs 3 --out continued", lacks)
+	for _, update := range []string{"train --data autumn --weights first --epochs 1 --out second", "train --resume first --data autumn --epochs 3 --out continued"} {
+		says(t, 2, update, lacks, "--drop-classes")
+		says(t, 0, update+" --drop-classes", lacks)
+	}
+	says(t, 0, "train --job second/job.yaml --out repeated")
+	addPhotos(t, "other", 200, 216, 1, "red", "green")
+	must(t, errors.Join(os.Rename("other/red", "other/ripe"), os.Rename("other/green", "other/unripe")))
+	says(t, 0, "train --data other --weights first --epochs 1 --out transferred")
 	says(t, 0, "train --data autumn --epochs 1 --out unrelated"+onColours)
 	says(t, 0, "model export first --out served.onnx")
 	wantKinds(t, "model export unrelated --overwrite --out served.onnx", cautions.LostClasses)
@@ -226,7 +233,7 @@ func TestTheFilesOfASweepBelongToItsTrials(t *testing.T) {
 	addPhotos(t, "spring", 0, 16, 1, "red", "green", "blue")
 	addPhotos(t, "autumn", 100, 116, 1, "red", "green")
 	says(t, 0, "train --data spring --epochs 2 --out first"+onColours)
-	must(t, os.WriteFile("sweep.yaml", []byte("model: {weights: first}\ndata: {dir: autumn}\nepochs: 1\nsweep:\n  parameters:\n    optimizer.lr: [0.01, 0.001]\n"), 0o600))
+	must(t, os.WriteFile("sweep.yaml", []byte("model: {weights: first, drop_classes: true}\ndata: {dir: autumn}\nepochs: 1\nsweep:\n  parameters:\n    optimizer.lr: [0.01, 0.001]\n"), 0o600))
 	says(t, 0, "train --sweep sweep.yaml --threads 1 --out sweep")
 	for _, name := range []string{"sweep", "sweep/model.safetensors", "sweep/trial-2"} {
 		wantKinds(t, "model eval "+name, cautions.LostClasses)

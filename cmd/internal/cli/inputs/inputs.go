@@ -24,6 +24,7 @@ import (
 	"convoy/internal/data/core"
 	"convoy/internal/data/fetch"
 	"convoy/internal/data/imagefile"
+	"convoy/internal/evaluate/scoring"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
@@ -104,8 +105,8 @@ func (d *DataFlags) Source() (job.Source, error) {
 
 // Open opens the data set that the flags name, for a network that was trained by r. It returns
 // nil if they name none. run is nil if the network has none.
-// targets are the names of a regression model's.
-func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, targets []string, run runs.Run) (*data.Set, error) {
+// scorers has the network if it will score the set.
+func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, run runs.Run, scorers ...*scoring.Network) (*data.Set, error) {
 	from, err := d.Source()
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func (d *DataFlags) Open(c *cobra.Command, r job.Recipe, targets []string, run r
 		}
 		return nil, nil
 	}
-	set, err := Opener(c, nil).Like(c.Context(), run).WithTargets(targets).ForRecipe(c.Context(), from, r)
+	set, err := Opener(c, nil).Like(c.Context(), run).ScoredBy(scorers...).ForRecipe(c.Context(), from, r)
 	if err == nil {
 		cli.Warn(c, Lines(set.Warnings)...)
 	}

@@ -1,7 +1,7 @@
 """The input of a network: what a script's data says that it is, and what a trained model has recorded."""
 
 import itertools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -9,11 +9,12 @@ import numpy as np
 from .._errors import unsupported
 from . import geometry, planes, values
 from .geometry import Geometry
-from .pipeline import Pipeline
+from .pipeline import Pipeline, Sample
 from .planes import Planes
 from .values import Values
 
 _MIN_LEVELS = 4  # of a byte, in a usual image
+_MAX_COARSE_DISTANCE = 4  # levels; see planes.coarse_distance
 
 
 class Input(NamedTuple):
@@ -103,9 +104,27 @@ def fitting(pipeline: Pipeline, final: Values) -> tuple[Geometry, float]:
     if not pipeline.random:
         return geometry.closest(guess, pairs)
     # Only the steps before the first random one can be seen, and their results may differ in size.
-    head = pipeline.calls[: pipeline.cut]
-    seen = [geometry.closest(geometry.declared(head, *pair[1].shape[1:]), [pair]) for pair in pairs]
+    seen = [_closest_head(pipeline, pair) for pair in pairs]
     return guess._replace(order=seen[0][0].order), float(np.mean([distance for _, distance in seen]))
+
+
+def _closest_head(pipeline: Pipeline, pair: tuple[Planes, Planes]) -> tuple[Geometry, float]:
+    """Fits the transforms before the first random one to a photo and their result."""
+    return geometry.closest(geometry.declared(pipeline.calls[: pipeline.cut], *pair[1].shape[1:]), [pair])
+
+
+def differs_beyond_resampling(pipeline: Pipeline, input: Input) -> bool:
+    """Reports whether the items differ from the input's result for their photos even in their coarse layout.
+
+    Another library's resizing changes only fine detail. A file that the Dataset has not turned upright, or has put on
+    another background, is still the same picture, so it does not count.
+    """
+    distances = []
+    for sample, pair in _sample_pairs(pipeline, input.values):
+        if not (sample.item.file and planes.is_turned_or_transparent(sample.item.file)):
+            steps = _closest_head(pipeline, pair)[0] if pipeline.random else input.geometry
+            distances.append(planes.coarse_distance(steps.ordered(steps.apply(pair[0])), pair[1]))
+    return bool(distances) and float(np.mean(distances)) > _MAX_COARSE_DISTANCE
 
 
 def _order_of_colours(pipeline: Pipeline) -> str:
@@ -148,11 +167,14 @@ def repeats(input: Input, pipeline: Pipeline) -> bool:
 
 
 def _photos_and_pixels(pipeline: Pipeline, final: Values) -> list[tuple[Planes, Planes]]:
-    pairs = []
+    return [pair for _, pair in _sample_pairs(pipeline, final)]
+
+
+def _sample_pairs(pipeline: Pipeline, final: Values) -> Iterator[tuple[Sample, tuple[Planes, Planes]]]:
+    """Yields some samples, each with its photo and the pixels of its item."""
     for sample, plain in list(zip(pipeline.samples, pipeline.plain_samples(), strict=True))[::3]:
         photo = planes.decoded(sample.item.file, pipeline.channels) if sample.item.file else None
         if photo is None and sample.calls:
             photo = planes.as_bytes(sample.calls[0].given, pipeline.channels)
         if photo is not None:
-            pairs.append((photo, final.levels(plain).round().clip(0, 255).astype(np.uint8)))
-    return pairs
+            yield sample, (photo, final.levels(plain).round().clip(0, 255).astype(np.uint8))

@@ -73,6 +73,17 @@ def decoded(file: str, channels: int) -> Planes | None:
         return None
 
 
+def is_turned_or_transparent(file: str) -> bool:
+    """Reports whether the program turns a file upright, or puts it on a background."""
+    try:
+        from PIL import ExifTags, Image
+
+        with Image.open(file) as image:
+            return _is_transparent(image) or image.getexif().get(ExifTags.Base.Orientation, 1) != 1
+    except ImportError, OSError:
+        return False
+
+
 def _is_transparent(image: Any) -> bool:
     return image.mode in ("LA", "PA", "RGBA") or (image.mode in ("L", "P", "RGB") and "transparency" in image.info)
 
@@ -92,3 +103,12 @@ def is_plain_file(file: str, size: tuple[int, ...]) -> bool:
 def distance(a: Planes, b: Planes) -> float:
     """Returns the mean difference of two images' pixels."""
     return float(abs(a.astype(np.int16) - b).mean()) if a.shape == b.shape else math.inf
+
+
+def coarse_distance(a: Planes, b: Planes) -> float:
+    """Returns the mean difference of two images after each is averaged down to at most 4×4 cells."""
+    if a.shape != b.shape:
+        return math.inf
+    strips = np.array_split(a.astype(np.float32) - b, min(4, a.shape[1]), axis=1)
+    cells = (cell for strip in strips for cell in np.array_split(strip, min(4, a.shape[2]), axis=2))
+    return float(np.mean([abs(cell.mean((1, 2))) for cell in cells]))

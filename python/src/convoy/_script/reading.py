@@ -58,7 +58,8 @@ def for_model(parts: Sequence[Part], card: Callable[[], Mapping[str, Any]]) -> l
         return list(parts)
     for split in splits:
         warn_if_random(split)
-    return _as_pixels(parts, splits, Input.of_card(fields) if (fields := card()) else None, measuring=False)
+    wanted = Input.of_card(fields) if (fields := card()) else None
+    return _as_pixels(parts, splits, wanted, measuring=False, exact="script_transform" in fields)
 
 
 def for_input(parts: Sequence[Part], input: Input | None) -> list[Part]:
@@ -69,8 +70,13 @@ def for_input(parts: Sequence[Part], input: Input | None) -> list[Part]:
     return _as_pixels(parts, splits, input, measuring=input is None) if splits else list(parts)
 
 
-def _as_pixels(parts: Sequence[Part], splits: Sequence[Split], wanted: Input | None, measuring: bool) -> list[Part]:
-    """Without `measuring`, a transform or the wanted input must state the normalisation."""
+def _as_pixels(
+    parts: Sequence[Part], splits: Sequence[Split], wanted: Input | None, measuring: bool, exact: bool = False
+) -> list[Part]:
+    """Without `measuring`, a transform or the wanted input must state the normalisation.
+
+    `exact` marks even plain images as prepared by a script, which a model with a transform of its own demands.
+    """
     found = inputs.normalisation([split.pipeline for split in splits], wanted.values if wanted else None, False)
     if not (found.stated or (measuring and found.exact)):  # the refusal of such floats has a remedy
         return list(parts)
@@ -88,6 +94,6 @@ def _as_pixels(parts: Sequence[Part], splits: Sequence[Split], wanted: Input | N
         if wanted and (agrees or geometry.declared(p.calls, *steps.size).crop_pct < 1):
             steps = wanted.geometry
         is_image = len(getattr(p.samples[0].item.image, "shape", p.shape)) > 1
-        if p.random or not (is_image and found.values.is_like(values.UNIT) and steps.only_resizes):
+        if exact or p.random or not (is_image and found.values.is_like(values.UNIT) and steps.only_resizes):
             new.append(stored(split, Storage(p, Input(p.channels, steps, found.values), trains=False), exact=True))
     return replaced(parts, new)

@@ -11,6 +11,7 @@ from .. import _arrays, _augment, _flags, _module
 from .._data.forms import Part
 from .._data.labels import plain
 from .._data.source import Item
+from .._data.watch import Call
 from .._errors import BadInput, Unconfirmed, bad_input, unsupported
 from .._notices import caution, note
 from . import geometry, inputs, no_draws, pipeline, planes, reading, values
@@ -41,6 +42,7 @@ class Training:
         self._storages: list[tuple[Split, Storage]] = []
         self._steps: list[dict[str, Any]] = []
         self._takes_bytes = False
+        self._own_steps: str | None = None  # see _judge_own_steps
         parts = self._with_bytes_as_floats(parts)
         self._draws = {
             part.split: Draws(part.source, cause, flags)
@@ -140,7 +142,7 @@ class Training:
         steps, distance = inputs.fitting(reference, found.values)
         input = Input(reference.channels, steps, found.values)
         if distance > geometry.SIMILAR:
-            _warn_of_own_steps(reference, input, distance)
+            self._own_steps = _judge_own_steps(reference, input, distance)
         if inputs.crops_unresized(reference) and not self._resized:
             caution(
                 "crop_without_resize",
@@ -159,6 +161,7 @@ class Training:
         storages = [(split, Storage(split.pipeline, input, trains=True)) for split in splits]
         # Other data keeps the order and the model that earlier releases gave it.
         self._exact = scripted or not found.values.is_like(values.UNIT) or not steps.only_resizes
+        self._exact |= self._own_steps is not None
         self._exact |= self.ready is not None and any(s.part.rgb or storage.is_large for s, storage in storages)
         if not (self._exact or self.ready):
             return
@@ -222,7 +225,7 @@ class Training:
         if self.input is None:
             return []
         _, steps, final = self.input
-        keys = self._augmentation(steps)
+        keys = self._augmentation(steps) | {"script_transform": self._own_steps}
         if self._exact:
             keys |= steps.settings()
             keys |= {} if self._resized else {"input.resize": f"{steps.height}x{steps.width}"}
@@ -313,16 +316,41 @@ def _with_floats(part: Part, factor: float) -> Part:
     return dataclasses.replace(part, source=source)
 
 
-def _warn_of_own_steps(reference: pipeline.Pipeline, input: Input, distance: float) -> None:
-    """Blames the reading of the files, or else the fixed transforms that do more than scale the values."""
+def _judge_own_steps(reference: pipeline.Pipeline, input: Input, distance: float) -> str | None:
+    """Tells the user that the input's steps do not give the split's items.
+
+    Returns the name of the code to blame if it changes the picture, so that the model cannot take image files. Returns
+    None if it only resizes or decodes them in another way.
+    """
     fixed = reference.calls[: reference.cut]
     changing = [c for c in fixed if values.relation([(planes.of(c.given), planes.of(c.made))]) is None]
+    retouching = [c for c in fixed if _retouches(c)]
+    changes_picture = bool(retouching) or inputs.differs_beyond_resampling(reference, input)
+    if changes_picture:
+        changing = retouching or [c for c in changing if not c.is_a("Resize", "CenterCrop", "Grayscale", "Pad")]
     cause = f"the Dataset's transforms ({pipeline.names(changing) or 'its own code'})"
     if inputs.reads_files_otherwise(reference, input):
         cause = "how the Dataset reads a file (its own code, or ignoring the Exif orientation or transparency)"
+    if changes_picture:
+        caution(
+            "unrepeatable_transform",
+            f"predict and exports cannot repeat {cause}, so the model refuses image files",
+            "give predict the Dataset or its tensors",
+        )
+        return cause
     caution(
-        "unrepeatable_transform",
+        "inexact_preprocessing",
         f"predict and exports cannot repeat {cause} exactly: a photo's pixels differ by {distance:.2g} of 255 "
         "on average",
         "give predict the Dataset or its tensors",
     )
+    return None
+
+
+def _retouches(call: Call) -> bool:
+    """Reports whether a transform keeps an image's shape, and does more than scale it or exchange red and blue."""
+    given, made = planes.of(call.given), planes.of(call.made)
+    if given is None or made is None or given.shape != made.shape or given.min() == given.max():
+        return False
+    scalings = (values.relation([(image, made)]) for image in (given, given[::-1]))
+    return not any(scaling and scaling.step.min() > 0 for scaling in scalings)

@@ -72,7 +72,7 @@ func (f verifyFlags) recordOf(c *cobra.Command, run runs.Run) (verify.Run, error
 	if err != nil {
 		return record, err
 	}
-	set, err := f.data.Open(c, record.Recipe, nil, run)
+	set, err := f.data.Open(c, record.Recipe, run)
 	if err != nil || set == nil {
 		return record, err
 	}

@@ -36,7 +36,7 @@ type imageFlags struct {
 func (f *imageFlags) flags(c *cobra.Command) {
 	f.networkFlags.flags(c)
 	c.Flags().BoolVar(&f.options.Invert, "invert", false, "invert the image, swapping light and dark")
-	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "use the whole image, instead of cropping and centring a figure such as a digit")
+	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "do not crop and centre a digit; for the model of a script, say that the images have passed its own transform")
 	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")
 	help.Images.Add(c.Flags(), "invert", "as-is")
 	help.Performance.Add(c.Flags(), "threads")

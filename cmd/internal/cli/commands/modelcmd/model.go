@@ -173,7 +173,7 @@ func (f *networkFlags) use(c *cobra.Command, name string, t *scoring.Network, ru
 			return err
 		}
 	}
-	set, err := f.data.Open(c, t.Recipe, t.TargetNames(), run)
+	set, err := f.data.Open(c, t.Recipe, run, t)
 	if err == nil && set != nil {
 		err = failure.Usage(t.SetData(set))
 	}

@@ -61,10 +61,10 @@ of pixels or an imported set. They need no labels. Their images get names such
 as pets.zip/cat/1.jpg and test.parquet#7. All of these may be in S3: name them
 as s3://BUCKET/PREFIX.
 
-If the network was trained on single figures on black, such as MNIST's digits,
-the command finds the figure in each image, crops it and centres it. The output
-says when it did so. --as-is uses the whole image instead; add --invert if the
-figure is dark on light.
+If the network was trained on the built-in digits, MNIST or one of its relatives,
+the command finds the digit in each image, crops it and centres it. The output
+says when it did so. --as-is uses the whole image instead, as all other networks
+do; add --invert if the digit is dark on light.
 
 A multi-label network gives each class an independent probability. All classes
 above their thresholds are shown, and marked as the image's labels. A model of

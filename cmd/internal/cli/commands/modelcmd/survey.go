@@ -148,9 +148,6 @@ func (t *tally) warnLight(name string) {
 }
 
 func (t *tally) addLosses(r result) {
-	if r.unlike != "" { // which names the cause
-		r.lost &^= imagefile.LostInWindow
-	}
 	kinds := lists.Map(r.lost.Kinds(), imagefile.Loss.String)
 	if r.unlike != "" {
 		kinds = append(kinds, r.unlike)
