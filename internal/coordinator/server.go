@@ -22,6 +22,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/formats/rundir/folderlock"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
