@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -81,7 +80,7 @@ func (s Sets) Open(ctx, life context.Context, r job.Recipe) (set *core.Set, lazy
 	}
 	source := &shardSource{sets: s, cache: s.Store}
 	if s.Store == nil && s.Cache != "" {
-		if store, err := core.OpenStore(filepath.Join(s.Cache, "shards")); err != nil {
+		if store, err := core.OpenShardCache(s.Cache); err != nil {
 			s.cached(err)
 		} else {
 			source.cache = store

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"go.uber.org/zap"
 
@@ -112,7 +111,7 @@ func (w *Worker) openShardCache() client.ShardCache {
 	if w.cfg.ShardCache != nil || w.cfg.CacheDir == "" {
 		return w.cfg.ShardCache
 	}
-	store, err := core.OpenStore(filepath.Join(w.cfg.CacheDir, "shards"))
+	store, err := core.OpenShardCache(w.cfg.CacheDir)
 	if err != nil {
 		w.onCacheWriteResult(err)
 		return nil

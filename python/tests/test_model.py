@@ -213,6 +213,7 @@ def test_pictures_and_exports(run, files):
     Path("mine.png").write_text("notes")
     with pytest.raises(convoy.BadInput, match="--overwrite"):
         evaluation.mistakes_picture.save("mine.png")
+    os.remove("mine.png")
     assert Image.open("mistakes.png").format == "PNG"
     assert os.listdir() == ["mistakes.png"]
     for _ in range(2):

@@ -3,10 +3,12 @@ package core
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"convoy/digest"
 	"convoy/internal/data/store"
+	"convoy/internal/system/host"
 )
 
 // ErrMissing is wrapped by every error about content that a Store does not
@@ -28,6 +30,16 @@ func OpenStore(dir string) (*Store, error) {
 		}
 	}
 	return s, nil
+}
+
+// OpenShardCache opens the store in a cache folder. Only its owner can read the store, also if the cache folder is
+// open to others, because it has the images of any job.
+func OpenShardCache(cacheDir string) (*Store, error) {
+	dir := filepath.Join(cacheDir, "shards")
+	if err := host.Private(dir); err != nil {
+		return nil, err
+	}
+	return OpenStore(dir)
 }
 
 // Put stores a shard, whose SHA-256 must be sha, and returns after it is on

@@ -88,7 +88,8 @@ func Claim(c *cobra.Command, path string, kind Kind, inputs ...string) (*File, e
 // Expect replaces the file's Kind with a narrower one, and checks the file again. Call it as soon as the
 // command knows which model it will write.
 func (f *File) Expect(kind Kind) error {
-	if f.kind = kind; f.isStream() {
+	f.kind = kind
+	if f.isStream() {
 		return nil
 	}
 	_, err := f.check()
