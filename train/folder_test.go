@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"convoy/internal/system/audience"
 )
 
 // Runs that start together get folders of their own.
@@ -13,7 +15,7 @@ func TestFoldersOfRunsThatStartTogether(t *testing.T) {
 	var group sync.WaitGroup
 	for range 30 {
 		group.Go(func() {
-			dir, err := newFolder("vgg11/4")
+			dir, err := newFolder("vgg11/4", audience.Everyone)
 			if _, taken := all.LoadOrStore(dir, true); taken || err != nil {
 				t.Errorf("%q twice, or %v", dir, err)
 			}
