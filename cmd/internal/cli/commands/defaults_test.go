@@ -91,7 +91,7 @@ var changes = map[string]change{
 
 // unchangeable matches the keys that have no other valid value for the test's job: they need a
 // table of labels, other images, another network or several state dicts, or a program writes them.
-var unchangeable = regexp.MustCompile(`^(data\.(labels|\w+_(column|pattern|from)|label_(separator|spelling)|blank|uncertain|unlabelled(_dir)?|encoding|test_split|intensity|bands|sheet)|positive|criterion\.(pos_weight|delta)|augment\.saturation|model\.(auxiliary|weights_key|loaded\..*)|parameter_groups|schedule\.(start\..*|\w*curve|points_per_epoch)|teacher\.loaded\..*)$`)
+var unchangeable = regexp.MustCompile(`^(data\.(labels|\w+_(column|pattern|from)|label_(separator|spelling)|blank|uncertain|unlabelled(_dir)?|encoding|test_split|intensity|bands|sheet)|positive|decision\.sensitivity|criterion\.(pos_weight|delta)|augment\.saturation|model\.(auxiliary|weights_key|loaded\..*)|parameter_groups|schedule\.(start\..*|\w*curve|points_per_epoch)|teacher\.loaded\..*)$`)
 
 // adamOnly matches the keys that have no value with SGD.
 var adamOnly = regexp.MustCompile(`^optimizer\.(beta.|epsilon)$`)
