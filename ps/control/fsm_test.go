@@ -548,3 +548,15 @@ func TestWaitForOnChangeCallback(t *testing.T) {
 	close(awaited)
 	applying.Wait()
 }
+
+// Release 8 recorded zeros for a job that was paused between two digests.
+func TestADigestOfZerosIsNone(t *testing.T) {
+	r := &api.JobRecord{LastDigest: make([]byte, 32), LastDigestStep: 7}
+	if sum, step := r.StateDigest(); sum != nil || step != 0 {
+		t.Errorf("digest %x of state %d", sum, step)
+	}
+	r.LastDigest[31] = 1
+	if sum, step := r.StateDigest(); len(sum) != 32 || step != 7 {
+		t.Errorf("digest %x of state %d", sum, step)
+	}
+}

@@ -212,7 +212,7 @@ func TestLostCheckpointFailsTheBackup(t *testing.T) {
 func TestRestoreSuspendsRetention(t *testing.T) {
 	skip.Long(t)
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Replicas: 1, Workers: 1})
+	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
 	for seed := range 2 {
 		c.WaitDone(c.Submit(clustertest.Job(1, seed+1), clustertest.Small()))
 	}
