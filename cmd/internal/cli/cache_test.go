@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 )
@@ -18,5 +19,17 @@ func TestUserCache(t *testing.T) {
 		if got := UserCache("photos"); got != want {
 			t.Errorf("with %q the cache is %q, want %q", setting, got, want)
 		}
+	}
+}
+
+func TestTheDefaultCacheAvoidsANameThatIsTaken(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	t.Setenv("TMP", os.Getenv("TMPDIR"))
+	usual := DefaultCache()
+	if err := os.WriteFile(usual, nil, 0o600); err != nil { // like another account's folder, it is not a folder of this one
+		t.Fatal(err)
+	}
+	if DefaultCache() == usual {
+		t.Errorf("the cache is still %s", usual)
 	}
 }
