@@ -2,11 +2,14 @@ package commands
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"convoy/client"
 	"convoy/internal/test/skip"
 )
 
@@ -38,9 +41,19 @@ func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
 	command(t, "job", "model", "first")
 	first := contentOf(t, "model.safetensors")
 	refused("model.safetensors", "not an earlier checkpoint of this job", "job", "model", "second")
-	command(t, "job", "model", "second", "--out", "model.safetensors")
+	refused("model.safetensors", "not an earlier checkpoint of this job", "job", "model", "second", "--out", "model.safetensors")
+	refused("model.safetensors", "not a checkpoint that this job would write again", "job", "submit", "job.yaml", "--set", "seed=3", "--out", "model.safetensors")
+	cl, err := client.Dial(address, client.Options{})
+	must(t, err)
+	if _, err := cl.Model(t.Context(), "second", "model.safetensors"); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("Client.Model of another job: %v", err)
+	}
+	_, err = cl.Model(t.Context(), "first", "model.safetensors")
+	must(t, errors.Join(err, cl.Close()))
+	command(t, "job", "submit", "job.yaml", "--set", "name=again", "--out", "model.safetensors")
+	command(t, "job", "model", "second", "--out", "model.safetensors", "--overwrite")
 	if bytes.Equal(first, contentOf(t, "model.safetensors")) {
-		t.Error("--out did not replace the checkpoint")
+		t.Error("--overwrite did not replace the checkpoint")
 	}
 	command(t, "job", "model", "first", "--overwrite")
 	if !bytes.Equal(first, contentOf(t, "model.safetensors")) {
@@ -50,6 +63,8 @@ func TestDownloadsReplaceNothingThatWasTrained(t *testing.T) {
 
 	command(t, "cluster", "backup", "nightly.tar")
 	command(t, "cluster", "backup", "nightly.tar")
+	other, _ := served(t)
+	refused("nightly.tar", "backup of another cluster", "cluster", "backup", "nightly.tar", "--addr", other)
 	refused("model.safetensors", "--overwrite", "cluster", "backup", "model.safetensors")
 	command(t, "cluster", "restore", "nightly.tar", "--store", "restored")
 	refused(filepath.Join("restored", "restored"), "coordinator's data", "cluster", "backup", filepath.Join("restored", "restored"), "--overwrite")
