@@ -131,9 +131,19 @@ func (m *Export) TensorNames() (names []string) {
 func (m *Export) Meta() (map[string]string, error) {
 	meta := map[string]string{
 		RecipeKey: string(m.Recipe.Canonical()), digestKey: m.Digest.String(), stepKey: strconv.Itoa(m.Step),
-		weightsKey: digest.Of(floats.Bytes(m.Params)).String(),
+		weightsKey: weightsDigest(m.Params, ""),
 	}
 	return meta, m.Card.Write(meta)
+}
+
+// weightsDigest returns the value of weightsKey. It also covers the value of unfoldedOutputKey if there is one, so a
+// release that does not know that key refuses the file instead of ignoring its thresholds.
+func weightsDigest(params []float32, unfoldedOutput string) string {
+	sum := digest.Of(floats.Bytes(params))
+	if unfoldedOutput != "" {
+		sum = digest.Of(append(sum[:], unfoldedOutput...))
+	}
+	return sum.String()
 }
 
 // ReadONNX reads an ONNX file. The result does not share its memory.
@@ -181,7 +191,7 @@ func read(meta map[string]string, size int64, fill func(*Export) error) (*Export
 	} else {
 		err = fill(m)
 	}
-	if want := meta[weightsKey]; err == nil && want != "" && want != digest.Of(floats.Bytes(m.Params)).String() {
+	if want := meta[weightsKey]; err == nil && want != "" && want != weightsDigest(m.Params, meta[unfoldedOutputKey]) {
 		err = errors.New("its weights are not those that were exported")
 	}
 	if err != nil {

@@ -122,7 +122,7 @@ func (m *Export) MetaAs(shown *card.Card) (map[string]string, error) {
 		return nil, err
 	}
 	if meta[card.OutputKey] != own {
-		meta[unfoldedOutputKey] = own
+		meta[unfoldedOutputKey], meta[weightsKey] = own, weightsDigest(m.Params, own)
 	}
 	if t := m.Card.Calibration.Temperature; t != shown.Calibration.Temperature {
 		meta[unfoldedTemperatureKey] = fmt.Sprint(float32(t))
