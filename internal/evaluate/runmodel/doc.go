@@ -5,5 +5,8 @@
 // [CheckDeployable] refuses such a model. [AdviseCalibration] returns the command that calibrates it, and
 // [CalibrateByFolds] applies the calibration that its cross-validation has found.
 //
+// A cluster stores no calibration. The users of a job derive it from the job's folds, or from the decision keys of its
+// recipe with evaluate.Evaluator.ReachAim, and all get the same result.
+//
 // It is apart from package evaluate, because package prepare needs it for a job's initial weights and its teacher.
 package runmodel
