@@ -11,7 +11,6 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/remote"
 	"convoy/internal/system/platform"
-	"convoy/internal/text"
 	"convoy/internal/text/layout"
 )
 
@@ -87,11 +86,18 @@ func noteSuspended(c *cobra.Command, p *api.Retention) {
 	if p == nil {
 		return
 	}
-	flags := text.If(p.MaxAgeSeconds > 0, " --max-age "+cli.AgeFlag(&p.MaxAgeSeconds).String()) +
-		text.If(p.MaxJobs > 0, fmt.Sprint(" --max-jobs ", p.MaxJobs)) +
-		text.If(p.MaxBytes > 0, " --max-size "+platform.Quote(cli.SizeFlag(&p.MaxBytes).String()))
-	cli.Note(c, "the retention policy of the backup is suspended, so the restored cluster deletes nothing: "+
-		"`coordinator cluster retention"+flags+"` lists what the policy would delete, and asks you to confirm it")
+	command := []string{"cluster", "retention"}
+	if p.MaxAgeSeconds > 0 {
+		command = append(command, "--max-age", cli.AgeFlag(&p.MaxAgeSeconds).String())
+	}
+	if p.MaxJobs > 0 {
+		command = append(command, "--max-jobs", fmt.Sprint(p.MaxJobs))
+	}
+	if p.MaxBytes > 0 {
+		command = append(command, "--max-size", cli.SizeFlag(&p.MaxBytes).String())
+	}
+	cli.Note(c, "the retention policy of the backup is suspended, so the restored cluster deletes nothing: `"+
+		platform.Coordinator(command...)+"` lists what the policy would delete, and asks you to confirm it")
 }
 
 // RetentionJSON is what `cluster retention` prints.
