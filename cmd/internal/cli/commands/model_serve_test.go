@@ -157,14 +157,20 @@ func testServeReloads(t *testing.T, file string) {
 }
 
 func testServeInAPrecision(t *testing.T, file string) {
-	s := serveModel(t, file, "--precision", "int16")
-	for _, when := range []string{"at its start", "after a reload"} {
+	served, other := filepath.Join(t.TempDir(), "served.safetensors"), filepath.Join(t.TempDir(), "run")
+	trained(t, append(tiny(t), "--seed", "77", "--out", other)...)
+	must(t, os.WriteFile(served, contentOf(t, file), 0o600))
+	s := serveModel(t, served, "--precision", "int16")
+	wantIntegers := func(when string) {
 		if got := decode[struct{ Arithmetic string }](t, s.wants(t, nil, 200, "GET model")).Arithmetic; got != "int16" {
 			t.Errorf("%s the server computes in %q", when, got)
 		}
-		must(t, s.Process.Signal(syscall.SIGHUP))
-		s.logged(t, "replaced the model")
 	}
+	wantIntegers("at its start")
+	must(t, os.WriteFile(served, contentOf(t, filepath.Join(other, "model.safetensors")), 0o600))
+	must(t, s.Process.Signal(syscall.SIGHUP))
+	s.logged(t, "replaced the model")
+	wantIntegers("after a reload")
 }
 
 func testServeFinishesRequests(t *testing.T, file string) {
