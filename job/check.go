@@ -85,7 +85,7 @@ func (f File) checkTraining() (key string, err error) {
 		return key, err
 	}
 	if f.Decision.Sensitivity != 0 && f.Decision.Threshold != 0 {
-		return "decision", errors.New("decision.sensitivity and decision.threshold both set the threshold: leave out one")
+		return "decision", errors.New("decision.sensitivity and decision.probability both set the threshold: leave out one")
 	}
 	if err := f.checkStopAfter(); err != nil {
 		return "stop_after", err

@@ -6,7 +6,7 @@ type Decision struct {
 	// Sensitivity is the share of the positive images that the model should find.
 	Sensitivity float32 `json:"sensitivity,omitempty"`
 	// Threshold is the calibrated probability above which the model answers the positive class.
-	Threshold float32 `json:"threshold,omitempty"`
+	Threshold float32 `json:"probability,omitempty"`
 }
 
 // NoThreshold is the Threshold with which a model answers the more probable class.
@@ -34,6 +34,6 @@ func (f *draft) inheritDecision() {
 	case earlier.Sensitivity != 0:
 		choose(f, OriginRun, "decision.sensitivity", &f.Decision.Sensitivity, earlier.Sensitivity)
 	case earlier.Threshold != 0:
-		choose(f, OriginRun, "decision.threshold", &f.Decision.Threshold, earlier.Threshold)
+		choose(f, OriginRun, "decision.probability", &f.Decision.Threshold, earlier.Threshold)
 	}
 }

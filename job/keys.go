@@ -222,7 +222,7 @@ var keys = []key{
 		example("cat").flag("positive", "class", "positive class of two, such as the disease; sensitivity and thresholds refer to it"),
 	floatKey("decision.sensitivity", func(f *File) *float32 { return &f.Decision.Sensitivity }, fraction, "Calibrates the trained model, and chooses the threshold that finds this share of the positive images, as `model calibrate --sensitivity` does.").or("that of the model which the job updates").
 		example("0.5").given("positive=cat").since(11),
-	floatKey("decision.threshold", func(f *File) *float32 { return &f.Decision.Threshold }, fraction, "Calibrates the trained model, which then answers the positive class above this probability. 0.5 means no threshold.").or("that of the model which the job updates").
+	floatKey("decision.probability", func(f *File) *float32 { return &f.Decision.Threshold }, fraction, "Calibrates the trained model, which then answers the positive class above this probability. 0.5 means no threshold.").or("that of the model which the job updates").
 		example("0.25").given("positive=cat").since(11),
 	wordKey("thresholds", func(f *File) *string { return &f.Thresholds }, []string{ThresholdsSignificant, ThresholdsBest}, "How validation examples choose multi-label thresholds. best maximises the F1 of each class with at least 5 examples. significant keeps 0.5 unless that gain is significant.").or(ThresholdsSignificant + ", or " + ThresholdsBest + " in a run's job.yaml").
 		omits(ThresholdsBest),

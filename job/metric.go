@@ -71,7 +71,7 @@ func (f File) fitsLabels(d Data) (key string, err error) {
 		return "positive", fmt.Errorf("positive names one of two classes, but data set %s has %d: leave it out; `coordinator model eval` shows the sensitivity of each class", d.Name, d.Classes)
 	}
 	if f.Decision.WantsThreshold() && f.Positive == "" {
-		return "decision", errors.New("a decision threshold needs the positive class of two: name it with --positive, or set decision.threshold=0.5 for no threshold")
+		return "decision", errors.New("a decision threshold needs the positive class of two: name it with --positive, or set decision.probability=0.5 for no threshold")
 	}
 	if n := len(f.ClassShares); n > d.Classes {
 		return "class_shares", fmt.Errorf("class_shares has %d numbers, but data set %s has %d classes: give one for each", n, d.Name, d.Classes)

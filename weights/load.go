@@ -42,6 +42,9 @@ func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
 	return Complete(&r, set, s)
 }
 
+// ChangedWeights names the note that a job file has recorded other weights than those that were loaded.
+const ChangedWeights = "changed_weights"
+
 // Complete is Load for a job whose other facts are gathered already. s is nil if the job has no weights.
 func Complete(r *resolve.Resolution, set *data.Set, s *Source) (Job, error) {
 	l := loader{Resolution: *r, set: set, source: s, given: &optim.State{}}
@@ -73,10 +76,8 @@ func (l *loader) complete() (*data.Blob, error) {
 		return nil, nil
 	}
 	initial, err := l.load(recorded)
-	changed := err == nil && recorded.For == l.Recipe.LoadedFor() && recorded.Digest != l.Recipe.Weights.Loaded.Digest
-	if changed && f.Weights.From != "" && !f.Overridden("model.weights") {
-		return nil, f.Errorf("model.weights", "the weights have changed since the job file was written: "+
-			"use the job file in the run's folder, which has a copy of the earlier ones, or name the new ones with --weights")
+	if err == nil && recorded.For == l.Recipe.LoadedFor() && recorded.Digest != l.Recipe.Weights.Loaded.Digest {
+		l.Notices.Add(notice.Notef(ChangedWeights, "the weights have changed since the job file was written: this job starts from the new ones"))
 	}
 	return initial, err
 }

@@ -26,6 +26,9 @@ func OtherClasses(run string, f job.File, change classnames.Change) error {
 	if f.Data.TestSplit != "" {
 		args = append(args, "--test-split", f.Data.TestSplit)
 	}
+	if change.Kept() > 0 && change.Drops() { // the message names them
+		args = append(args, "--drop-classes")
+	}
 	if f.Data.SkipBroken {
 		args = append(args, "--skip-broken")
 	}

@@ -220,6 +220,10 @@ func (p *preparation) loadWeights() error {
 	if err != nil {
 		return err
 	}
+	if len(j.Notices.Named(weights.ChangedWeights)) > 0 && source != nil && !p.typed.Overridden("model.weights") {
+		return p.typed.Errorf("model.weights", "the weights have changed since the job file was written: "+
+			"use the job file in the run's folder, which has a copy of the earlier ones, or name the new ones with --weights")
+	}
 	p.tell(slices.Concat(j.Notices, r.PlanNotes())...)
 	p.Initial = shared(p.blobs, j.Recipe.Stored().Manifest, j.Initial)
 	return nil

@@ -18,7 +18,7 @@ import (
 // This file lets an update keep the aim of the earlier model's decision threshold, and checks before the training
 // that a job can get the threshold that it asks for.
 
-const dropThreshold = "`--set decision.threshold=0.5` for a model that answers the more probable class"
+const dropThreshold = "`--set decision.probability=0.5` for a model that answers the more probable class"
 
 // earlierDecision returns the aim that a job f on the set m takes from its predecessor. It returns nil if the job has
 // its own, or another task. It returns an error if the job would lose the threshold.

@@ -81,6 +81,9 @@ func (c Change) Renamed() string {
 	return lists.First(pairs, shown)
 }
 
+// Drops reports whether an output has lost its class.
+func (c Change) Drops() bool { return c.Kept() < len(c.was) }
+
 // String lists the classes that have moved, are new, or are gone.
 func (c Change) String() string {
 	var moved, fresh, gone, parts []string

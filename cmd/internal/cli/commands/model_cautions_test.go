@@ -170,7 +170,7 @@ func TestAnUpdateStopsIfItCannotKeepItsSensitivity(t *testing.T) {
 	skip.Long(t)
 	trainScreening(t)
 	addPhotos(t, "more", 200, 240, 1, "red", "green", "blue")
-	const update, drop = "train --epochs 1 --threads 1 --weights first ", "--set decision.threshold=0.5"
+	const update, drop = "train --epochs 1 --threads 1 --weights first ", "--set decision.probability=0.5"
 	for flags, cause := range map[string]string{
 		"--data new --validation 0.1":                  `with 9 of "red"`,
 		"--data more":                                  "only a single-label model of two classes",

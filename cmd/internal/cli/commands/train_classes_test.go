@@ -33,7 +33,7 @@ func withClasses(t *testing.T, name string) string {
 // continued trains the run in dir up to its second epoch, and returns the state that this starts from.
 func continued(t *testing.T, dir, flags, note string) (res runs.Result, start, initial *optim.State) {
 	t.Helper()
-	res, stderr := trained(t, strings.Fields("train --threads 1 -o json --epochs 2 --resume "+dir+" "+flags)...)
+	res, stderr := trained(t, strings.Fields("train --threads 1 -o json --epochs 2 --drop-classes --resume "+dir+" "+flags)...)
 	if !strings.Contains(stderr, note) {
 		t.Errorf("%s: want the note %q:\n%s", flags, note, stderr)
 	}

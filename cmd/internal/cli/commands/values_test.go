@@ -59,8 +59,8 @@ func TestAModelKnowsItsTrainingFiles(t *testing.T) {
 	says(t, 0, briefly+"imported --out run")
 	says(t, 0, "model export run --with-preprocessing -o m.onnx", "`v = 32767 - v`")
 	says(t, 0, "model export run -o m.safetensors", "`v = 32767 - v`")
-	says(t, 0, "model predict m.safetensors twelve", "the depth is 12 bits", "--intensity 500:4000")
-	says(t, 0, "model predict run bare", "`v = 32767 - v`")
+	says(t, 2, "model predict m.safetensors twelve", "the depth is 12 bits", "--intensity 500:4000")
+	says(t, 2, "model predict run bare", "`v = 32767 - v`")
 	for _, line := range []string{"model predict run fifteen", "model predict run twelve --intensity 500:4000"} {
 		if code, _, stderr := ran(t, strings.Fields(line)...); code != 0 || strings.Contains(stderr, "warning") {
 			t.Errorf("%s exits with %d:\n%s", line, code, stderr)
@@ -69,8 +69,11 @@ func TestAModelKnowsItsTrainingFiles(t *testing.T) {
 	says(t, 2, briefly+"twelve --weights run --set data.copies=ignore", "the depth is 12 bits", "--intensity full")
 	says(t, 2, briefly+"twelve --weights run --out blank", "copies of 1 picture", "--intensity")
 	says(t, 0, briefly+"twelve --weights run --intensity 500:4000 --out tuned")
-	other := covered(t, "model eval run --data twelve", "other_values")
-	if _, stdout, _ := ran(t, strings.Fields("model eval run --data twelve -o json"+advisedFlags(other[0]))...); !strings.Contains(stdout, "accuracy") || strings.Contains(stdout, "other_values") {
+	says(t, 2, "model eval run --data twelve", "makes the image blank", "--intensity 500:4000")
+	radiographs(t, "fourteen", 14) // which the window only darkens
+	says(t, 0, "model predict run fourteen", "the depth is 14 bits")
+	other := covered(t, "model eval run --data fourteen", "other_values")
+	if _, stdout, _ := ran(t, strings.Fields("model eval run --data fourteen -o json"+advisedFlags(other[0]))...); !strings.Contains(stdout, "accuracy") || strings.Contains(stdout, "other_values") {
 		t.Errorf("with the advised flag: %s", stdout)
 	}
 }
