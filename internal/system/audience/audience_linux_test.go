@@ -160,3 +160,20 @@ func TestACLs(t *testing.T) {
 		t.Errorf("the folder has inherited %v", entries)
 	}
 }
+
+func TestCovers(t *testing.T) {
+	project(t)
+	if !Owner.Covers("out") {
+		t.Error("a private folder above does not count")
+	}
+	must(t, errors.Join(os.Chmod(".", 0o755), os.Chmod("..", 0o755)))
+	if Owner.Covers("..") {
+		t.Skip("the folder for temporary files is private")
+	}
+	for mode, want := range map[fs.FileMode][3]bool{0o700: {true, true, true}, 0o711: {true, true, true}, 0o750: {false, true, true}, 0o755: {false, false, true}} {
+		must(t, os.Chmod("out", mode))
+		if got := [3]bool{Owner.Covers("out"), ownGroup().Covers("out"), Everyone.Covers("out")}; got != want {
+			t.Errorf("the owner, its group and everyone cover a folder of mode %v: %v, want %v", mode, got, want)
+		}
+	}
+}

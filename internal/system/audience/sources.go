@@ -104,3 +104,17 @@ func (s *survey) add(path string, info fs.FileInfo) {
 		}
 	}
 }
+
+// Covers reports whether only accounts of the audience can reach and list an existing folder, and so see the names of
+// the files that are put there.
+func (a Audience) Covers(dir string) bool {
+	listers, need := Everyone, fs.FileMode(toList)
+	for path := resolved(dir); ; path, need = filepath.Dir(path), toEnter {
+		if info, err := os.Stat(path); err == nil {
+			listers = listers.And(permitted(path, info, need))
+		}
+		if filepath.Dir(path) == path {
+			return !a.restricted || listers.restricted && len(listers.And(a).groups) == len(listers.groups)
+		}
+	}
+}

@@ -62,7 +62,7 @@ type Target struct {
 	Inner string
 	// Reserved reports whether a new copy must avoid a path below Path, although no file has it. It may be nil.
 	Reserved func(path string) bool
-	// Readers returns who may read the copies and new folders. It is called only if one is made. Nil means everyone.
+	// Readers returns who may read the copies and new folders. Nil means everyone.
 	Readers func() audience.Audience
 }
 
@@ -170,11 +170,22 @@ func (s *Sorter) nameFolders(classes []string) error {
 		s.isClass[name] = true
 	}
 	for _, name := range slices.Concat(s.classes, paths.SetApartFolders) {
-		if err := s.checkFolder(filepath.Join(s.Inner, name)); err != nil {
+		name = filepath.Join(s.Inner, name)
+		if err := cmp.Or(s.checkFolder(name), s.checkListers(name)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkListers returns an error if an existing folder would show the images' names, with their predicted class, to
+// accounts that cannot read the images.
+func (s *Sorter) checkListers(name string) error {
+	if _, err := s.root.Stat(name); err != nil || s.Readers().Covers(filepath.Join(s.place, name)) {
+		return nil
+	}
+	return failure.Usagef("accounts that cannot read these images can list %s, and would see their names: "+
+		"sort into a new folder, close this one with `chmod go= %s`, or let those accounts read the images", s.shown(name), s.shown("."))
 }
 
 func (s *Sorter) checkFolder(name string) error {
