@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"convoy/infer"
+	"convoy/internal/data/preprocess"
 	"convoy/internal/system/failure"
 )
 
@@ -173,7 +174,7 @@ func (h *Handler) classify(r *http.Request, explain bool, body *upload) (respons
 	}
 	t := &ticket{ctx: r.Context(), question: q, explain: explain, contentType: r.Header.Get("Content-Type"), body: body, done: make(chan struct{})}
 	switch err := h.await(t); {
-	case errors.Is(err, infer.ErrNotImage) && t.contentType == "application/x-www-form-urlencoded": // -d drops line ends
+	case errors.Is(err, infer.ErrNotImage) && !errors.Is(err, preprocess.ErrBlank) && t.contentType == "application/x-www-form-urlencoded": // -d drops line ends
 		return response{}, fmt.Errorf("%w; to send a file, write `curl --data-binary @FILE`", err)
 	case err != nil:
 		return response{}, err

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"convoy/api"
-	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/numeric/threads"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"

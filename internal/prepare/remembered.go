@@ -150,10 +150,11 @@ func (o Opener) findLikeEarlier(ctx context.Context, f *job.File, options data.O
 		}
 		first = cmp.Or(first, err)
 	}
-	if first != nil {
+	set, err := o.find(ctx, f, options)
+	if first != nil && (err == nil || err.Error() != first.Error()) { // otherwise the earlier reading is not to blame
 		o.tell(notice.Notef("unfit_earlier_reading", "the earlier run's `%s` does not fit these files, and is not used: %v", parts[0], first))
 	}
-	return o.find(ctx, f, options)
+	return set, err
 }
 
 // folderOf returns the place of the files that f names, "" if there is none.

@@ -80,9 +80,10 @@ func (p *preparation) checkSensitivity(ctx context.Context) error {
 	if enough && positives >= needed {
 		return nil
 	}
+	const largerShare = job.Validation(3 * job.ValidationUnit / 10)
 	lower := fmt.Sprintf("`--set decision.sensitivity=%v`, which these images allow; ", scoring.HighestSensitivity(positives))
 	return failure.Usagef("the model must get a threshold for a sensitivity of %.4g %%%s. That needs %d held-out images, of both classes, with %d of %.40q, and the job holds out %d with %d. "+
-		"Add images, or one of these: `--validation 0.3`, or another share, to hold out more; %s%s",
+		"Add images, or one of these: %s%s%s",
 		100*wanted, text.If(!p.typed.Gives("decision.sensitivity"), ", like the earlier one"), max(scoring.FewestToCalibrate, needed+1), needed, positive, positives+negatives, positives,
-		text.If(enough && positives > 0, lower), dropThreshold)
+		text.If(p.Recipe.Data.ValShare < largerShare, "`--validation 0.3`, or another share, to hold out more; "), text.If(enough && positives > 0, lower), dropThreshold)
 }

@@ -43,6 +43,7 @@ func (p *Image) window(s *Samples, o Options) error {
 	p.Coding.Masks = s.Coding.Masks && slices.ContainsFunc(w.Windows(), func(band job.Window) bool { return s.MissingAs > band.Low })
 	if deep {
 		p.Lost |= lossIf(s.misses(w, p.Pixels), LostInWindow)
+		p.FlatOutside = s.isFlatOutside(w, p.Pixels[:len(s.Bands)*area])
 		p.look(w.Of(0), area, func(i int) float32 { return s.Bands[0][i] })
 	}
 	if s.Opacity == nil {
@@ -107,6 +108,15 @@ func through(w job.Window, pixels []byte, values []float32) {
 			pixels[i] = byte(math.Float32bits(v + rounder))
 		}
 	}
+}
+
+// isFlatOutside reports whether all values are equal, and lie outside the window of each band.
+func (s *Samples) isFlatOutside(w job.Intensity, pixels []byte) bool {
+	if !allAre(pixels, pixels[0]) {
+		return false
+	}
+	low, high := s.Range()
+	return low == high && !slices.ContainsFunc(w.Windows(), func(band job.Window) bool { return band.Low <= low && low <= band.High })
 }
 
 // misses reports whether a window that has given these pixels was made for other values. Bands that

@@ -23,6 +23,7 @@ import (
 var (
 	ErrNotImage = errors.New("not a readable image")
 	ErrTooLarge = errors.New("the image is too large")
+	ErrBlank    = errors.New("the intensity window makes the image blank") // such an error is an ErrNotImage too
 )
 
 // Options change how images are read.
@@ -179,7 +180,7 @@ func (f Fitted) Blank() error {
 	if f.Lost&imagefile.LostInWindow == 0 {
 		return nil
 	}
-	return failure.Mark(coding.BlankError(f.Values.Intensity, f.Unlike), ErrNotImage)
+	return failure.Mark(failure.Mark(coding.BlankError(f.Values.Intensity, f.Unlike), ErrBlank), ErrNotImage)
 }
 
 // keptBytes is the largest photo whose memory a Work keeps for the next one.
@@ -253,6 +254,9 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 		return resize.Planes{}, err
 	}
 	f.notice(dst, m.Lost, m.Coding)
+	if m.FlatOutside {
+		dst.Lost |= imagefile.LostInWindow
+	}
 	dst.Values.Bands = f.options.Values.Bands
 	if m.Depth != imagefile.Plain {
 		dst.Values.Intensity = f.options.Values.Intensity

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"fmt"
 	"image"
 	"image/color"
@@ -46,6 +47,11 @@ func TestAnImageThatTheWindowMakesBlankGetsNoAnswer(t *testing.T) {
 			says(t, 2, line, "makes the image blank", "--intensity")
 		}
 		says(t, 0, "model eval run --skip-broken --data "+folder)
+	}
+	for level, code := range map[byte]int{0x00: 2, 0x08: 0, 0xff: 2} { // only 0x0808 lies within the window
+		flat := &image.Gray16{Pix: bytes.Repeat([]byte{level}, 2*28*28), Stride: 2 * 28, Rect: image.Rect(0, 0, 28, 28)}
+		saveFile(t, "flat.png", datafiles.PNG(t, flat))
+		says(t, code, "model predict run flat.png")
 	}
 	says(t, 0, "model predict run scaled-up/dim --intensity 16000:54400")
 
