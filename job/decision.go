@@ -22,18 +22,3 @@ type EarlierDecision struct {
 	Decision
 	Positive string
 }
-
-func updatesThreshold(f *draft) bool { return f.facts.EarlierDecision != nil }
-
-// inheritDecision takes the earlier model's positive class and the aim of its threshold, where the job leaves
-// them open.
-func (f *draft) inheritDecision() {
-	earlier := f.facts.EarlierDecision
-	choose(f, OriginRun, "positive", &f.Positive, earlier.Positive)
-	switch {
-	case earlier.Sensitivity != 0:
-		choose(f, OriginRun, "decision.sensitivity", &f.Decision.Sensitivity, earlier.Sensitivity)
-	case earlier.Threshold != 0:
-		choose(f, OriginRun, "decision.probability", &f.Decision.Threshold, earlier.Threshold)
-	}
-}

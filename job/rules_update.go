@@ -175,3 +175,18 @@ func (f *draft) warnOfFlips() {
 			Advise("if left and right matter, add `--set augment.flip=false`"))
 	}
 }
+
+func updatesThreshold(f *draft) bool { return f.facts.EarlierDecision != nil }
+
+// inheritDecision takes the earlier model's positive class and the aim of its threshold, where the job leaves
+// them open.
+func (f *draft) inheritDecision() {
+	earlier := f.facts.EarlierDecision
+	choose(f, OriginRun, "positive", &f.Positive, earlier.Positive)
+	switch {
+	case earlier.Sensitivity != 0:
+		choose(f, OriginRun, "decision.sensitivity", &f.Decision.Sensitivity, earlier.Sensitivity)
+	case earlier.Threshold != 0:
+		choose(f, OriginRun, "decision.probability", &f.Decision.Threshold, earlier.Threshold)
+	}
+}

@@ -54,9 +54,11 @@ func (s *session) continueFrom(ctx context.Context, name, path string, overrides
 	}
 	predecessor := prepare.PredecessorAt(ctx, path)
 	if !names(overrides, "decision") {
-		if err := predecessor.KeepDecision(&file); err != nil {
+		earlier, err := predecessor.Decision()
+		if err != nil {
 			return nil, err
 		}
+		file.Decision, file.Positive = earlier.Decision, cmp.Or(earlier.Positive, file.Positive)
 	}
 	j, err := s.source.Continuing(path, p.about.Recipe.Data).Resolve(ctx, file)
 	if ownLayers := len(file.Layers) > 0 && !names(overrides, "model"); err != nil && ownLayers && j.Set != nil {

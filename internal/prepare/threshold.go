@@ -49,18 +49,13 @@ func (p Predecessor) earlierDecision(f job.File, m data.Manifest) (*job.EarlierD
 	return &earlier, nil
 }
 
-// KeepDecision gives a job that continues the predecessor's training the aim of its threshold, in place of the one in
-// the earlier job's file. The user may have calibrated the model since.
-func (p Predecessor) KeepDecision(f *job.File) error {
-	f.Decision = p.decision.Decision
-	if p.decision.Positive == "" {
-		return nil
+// Decision returns the aim of the predecessor's threshold, for a job that continues its training. That is the zero
+// value if it has none. The earlier job's file does not tell, because the user may have calibrated the model since.
+func (p Predecessor) Decision() (job.EarlierDecision, error) {
+	if p.decision.Positive != "" && p.decision.Decision == (job.Decision{}) {
+		return p.decision, failure.Usagef("the earlier model has a decision threshold, but does not record for which sensitivity: add `--set decision.sensitivity=0.95` with the share to find, or %s", dropThreshold)
 	}
-	f.Positive = p.decision.Positive
-	if f.Decision == (job.Decision{}) {
-		return failure.Usagef("the earlier model has a decision threshold, but does not record for which sensitivity: add `--set decision.sensitivity=0.95` with the share to find, or %s", dropThreshold)
-	}
-	return nil
+	return p.decision, nil
 }
 
 // checkSensitivity returns an error if the job holds out too few images to choose a threshold for its sensitivity.

@@ -157,7 +157,7 @@ func (w *world) loseMajority() {
 // restore loses all data folders after a backup, and sometimes the addresses or the authority too.
 func (w *world) restore() {
 	backup := w.admin.path("convoy.tar")
-	w.admin.run("coordinator", "cluster", "backup", backup)
+	w.admin.run("coordinator", "cluster", "backup", backup, "--overwrite") // the file may be from before a restore
 	moved, withAuthority := w.chance(3), !w.chance(3)
 	for _, c := range w.coordinators {
 		if c.loseFolder(); moved {
