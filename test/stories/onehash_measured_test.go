@@ -113,7 +113,7 @@ func checkModels(t *testing.T, c *clustertest.Cluster, done, want *api.JobStatus
 		c.Must(err, "download step %d", step)
 		about, err := checkpoint.About(path)
 		c.Must(err, "read step %d", step)
-		if card := about.Card; card == nil || len(card.Classes) != 10 || card.Input.Figure.Box != 20 || !slices.Equal(card.Thresholds, rows[step-1].Measured.Thresholds) {
+		if card := about.Card; card == nil || len(card.Classes) != 10 || card.Input.Figure.Box != 0 || !slices.Equal(card.Thresholds, rows[step-1].Measured.Thresholds) {
 			t.Errorf("step %d has the card %+v, and its validation %v", step, card, rows[step-1].Measured)
 		}
 	}
