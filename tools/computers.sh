@@ -137,7 +137,7 @@ cluster() {
 	await "worker behind NAT" has "job status $id" '"nat-.*": [0-9]'
 	for n in 1 2 3; do unlimit "pc$n"; done
 	wait "$submitter" || die "job submit"
-	[ -s "$work/pc4/model.safetensors" ] || die "no model on the laptop"
+	[ -s "$work/pc4/photos.safetensors" ] || die "no model on the laptop"
 	same "$(laptop job status "$id" -o json | field digest)"
 	start pc1 "coordinator serve"
 	await "return of the founder without flags" has "cluster status" '"nats": true' 3
