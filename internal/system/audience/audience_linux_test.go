@@ -167,8 +167,8 @@ func TestCovers(t *testing.T) {
 		t.Error("a private folder above does not count")
 	}
 	must(t, errors.Join(os.Chmod(".", 0o755), os.Chmod("..", 0o755)))
-	if Owner.Covers("..") {
-		t.Skip("the folder for temporary files is private")
+	if os.TempDir() != "/tmp" {
+		t.Skip("only /tmp is sure to be open to other accounts")
 	}
 	for mode, want := range map[fs.FileMode][3]bool{0o700: {true, true, true}, 0o711: {true, true, true}, 0o750: {false, true, true}, 0o755: {false, false, true}} {
 		must(t, os.Chmod("out", mode))

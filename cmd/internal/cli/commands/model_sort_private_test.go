@@ -6,7 +6,6 @@ import (
 	"os"
 	"testing"
 
-	"convoy/internal/system/audience"
 	"convoy/internal/test/skip"
 )
 
@@ -18,8 +17,8 @@ func TestSortingShowsNoPrivateNamesInAnOpenFolder(t *testing.T) {
 	for _, dir := range []string{"..", ".", "open", "open/red"} {
 		must(t, os.Chmod(dir, 0o755))
 	}
-	if audience.Owner.Covers("open/red") {
-		t.Skip("the folder for temporary files is private")
+	if os.TempDir() != "/tmp" {
+		t.Skip("only /tmp is sure to be open to other accounts")
 	}
 	must(t, os.Chmod("private", 0o700))
 	says(t, 0, "train --data open --epochs 1 --out run"+onColours)
