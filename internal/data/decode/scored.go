@@ -30,7 +30,7 @@ func (s *List) redrawing(to conversion, o dataset.Options) (_ conversion, err er
 func (s *List) refuseBlank(model *card.Input, used job.Intensity) {
 	trained := model.Trained()
 	for i := range s.Files {
-		if f := &s.Files[i]; f.err == nil && f.lost&imagefile.LostInWindow != 0 && !trained.IsUsual(f.coding.Look, used) {
+		if f := &s.Files[i]; f.err == nil && f.coding != nil && trained.IsBlank(*f.coding, f.lost&imagefile.LostInWindow != 0, used) {
 			f.err = coding.BlankError(used, trained.Notice(coding.Of(1, f.coding), used))
 		}
 	}

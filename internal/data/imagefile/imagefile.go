@@ -157,8 +157,6 @@ type Image struct {
 	Pixels      []byte
 	Transparent bool // some pixels were transparent and have the background's colour mixed in
 	Lost        Loss
-	// FlatOutside says that the image has only one value, outside the window, as a saturated frame has.
-	FlatOutside bool
 	Bands       int         // how many bands or pages there are to choose from, if a choice would read more of them
 	Coding      coding.File // zero unless the image needs a window, has chosen bands or pages like rows, or is DICOM
 }

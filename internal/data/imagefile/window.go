@@ -43,7 +43,7 @@ func (p *Image) window(s *Samples, o Options) error {
 	p.Coding.Masks = s.Coding.Masks && slices.ContainsFunc(w.Windows(), func(band job.Window) bool { return s.MissingAs > band.Low })
 	if deep {
 		p.Lost |= lossIf(s.misses(w, p.Pixels), LostInWindow)
-		p.FlatOutside = s.isFlatOutside(w, p.Pixels[:len(s.Bands)*area])
+		p.Coding.FlatOutside = s.isFlatOutside(w, p.Pixels[:len(s.Bands)*area])
 		p.look(w.Of(0), area, func(i int) float32 { return s.Bands[0][i] })
 	}
 	if s.Opacity == nil {

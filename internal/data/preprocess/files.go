@@ -88,6 +88,7 @@ type Fitted struct {
 	Light         bool                 // the example is grey, and its border is lighter than the rest
 	Lost          imagefile.Loss
 	Unlike        string // see coding.Trained.Notice and coding.Pages.Warning
+	blank         bool   // see Blank
 }
 
 // File prepares an image file. It reuses the memory of dst. It waits while other goroutines use too
@@ -177,7 +178,7 @@ func (f *Files) fit(w *Work, dst *Fitted, h imagefile.Header, file []byte, decod
 
 // Blank returns an error if the intensity window has left so little of the image that an answer would be arbitrary.
 func (f Fitted) Blank() error {
-	if f.Lost&imagefile.LostInWindow == 0 {
+	if !f.blank {
 		return nil
 	}
 	return failure.Mark(failure.Mark(coding.BlankError(f.Values.Intensity, f.Unlike), ErrBlank), ErrNotImage)
@@ -254,9 +255,6 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 		return resize.Planes{}, err
 	}
 	f.notice(dst, m.Lost, m.Coding)
-	if m.FlatOutside {
-		dst.Lost |= imagefile.LostInWindow
-	}
 	dst.Values.Bands = f.options.Values.Bands
 	if m.Depth != imagefile.Plain {
 		dst.Values.Intensity = f.options.Values.Intensity
@@ -270,10 +268,8 @@ func (f *Files) visible(dst *Fitted, decode decoder) (resize.Planes, error) {
 // notice records what an image has lost, and how it differs from the training images.
 func (f *Files) notice(dst *Fitted, lost imagefile.Loss, c coding.File) {
 	used := f.options.Values.Intensity
-	dst.Lost, dst.Unlike = lost, cmp.Or(f.trained.Notice(coding.Of(1, &c), used), c.Pages.Warning())
-	if f.trained.IsUsual(c.Look, used) {
-		dst.Lost &^= imagefile.LostInWindow
-	}
+	dst.Lost, dst.Unlike = lost&^imagefile.LostInWindow, cmp.Or(f.trained.Notice(coding.Of(1, &c), used), c.Pages.Warning())
+	dst.blank = f.trained.IsBlank(c, lost&imagefile.LostInWindow != 0, used)
 }
 
 // Example returns the example that an image becomes if all training examples have one size. An evaluation stores it.

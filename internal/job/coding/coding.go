@@ -37,6 +37,8 @@ type File struct {
 	Masks   bool
 	Missing float32
 
+	// FlatOutside means that the image has only one value, outside the window, as a saturated frame has.
+	FlatOutside bool
 	Look
 }
 

@@ -31,9 +31,15 @@ func (t Trained) Notice(d Files, used job.Intensity) string {
 	return ""
 }
 
-// IsUsual reports whether an image is at the level of the training images. It may then be blank for a good reason, like
+// IsBlank reports whether a model must refuse a file that was read with the window used. missed says that this
+// window has left hardly anything of the file's values.
+func (t Trained) IsBlank(f File, missed bool, used job.Intensity) bool {
+	return f.FlatOutside || missed && !t.isUsual(f.Look, used)
+}
+
+// isUsual reports whether an image is at the level of the training images. It may then be blank for a good reason, like
 // an empty field among sparse images, or a slice of air in a narrow window for CT.
-func (t Trained) IsUsual(l Look, used job.Intensity) bool {
+func (t Trained) isUsual(l Look, used job.Intensity) bool {
 	shade := 1 / used.Scale()
 	comparable := l.Known && len(used.Windows()) == 1 && used == t.Window && t.Levels != [2]float32{}
 	return comparable && l.Level >= t.Levels[0]-shade && l.Level <= t.Levels[1]+shade

@@ -50,8 +50,10 @@ func TestAnImageThatTheWindowMakesBlankGetsNoAnswer(t *testing.T) {
 	}
 	for level, code := range map[byte]int{0x00: 2, 0x08: 0, 0xff: 2} { // only 0x0808 lies within the window
 		flat := &image.Gray16{Pix: bytes.Repeat([]byte{level}, 2*28*28), Stride: 2 * 28, Rect: image.Rect(0, 0, 28, 28)}
-		saveFile(t, "flat.png", datafiles.PNG(t, flat))
-		says(t, code, "model predict run flat.png")
+		saveFile(t, "flat/dim/flat.png", datafiles.PNG(t, flat))
+		saveCells(t, "flat/bright", 3, 3000, 1)
+		says(t, code, "model predict run flat")
+		says(t, code, "model eval run --data flat")
 	}
 	says(t, 0, "model predict run scaled-up/dim --intensity 16000:54400")
 
