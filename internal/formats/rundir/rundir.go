@@ -80,14 +80,13 @@ const (
 	HeldOut   = "held-out.json"
 	Plan      = "sweep-plan.json"
 	Table     = "sweep.json"
+
+	Calibrated = "calibrated.safetensors" // the export of the model that was last calibrated
 )
 
-// These files in a run's or a sweep's folder are the user's, unlike the entries above, so commands may
-// replace them.
-const (
-	Calibrated = "calibrated.safetensors" // the export of the model that was last calibrated
-	Report     = "report.html"            // which `train` leaves
-)
+// Report is the file that `train` leaves in a run's or a sweep's folder. It is the user's, unlike the entries
+// above, so commands may replace it.
+const Report = "report.html"
 
 const (
 	ledger      = "ledger"
@@ -277,7 +276,7 @@ func OnlyJob(run string) (string, error) {
 var (
 	// served are the entries of every folder, trained those that only runs and sweeps have.
 	served  = []string{Lock, Identity, Raft, RaftSeal, Snapshots, Reserve, Restoring, Restored, Key, Authority, Data, Jobs}
-	trained = []string{JobFile, About, Notes, Images, Labels, Result, Model, Best, Log, Cache, Tasks, HeldOut, Plan, Table}
+	trained = []string{JobFile, About, Notes, Images, Labels, Result, Model, Best, Calibrated, Log, Cache, Tasks, HeldOut, Plan, Table}
 )
 
 // Keeper returns "run", "sweep" or "coordinator's data" if dir is such a folder and has, or will
