@@ -68,6 +68,9 @@ func TestAnAccountSharesItsKeysWithoutAFlag(t *testing.T) {
 	_, err = loggedIn.Status(t.Context(), job.Job)
 	must(t, errors.Join(err, loggedIn.Close()))
 	refused(t, "coordinator job model "+job.Job, "belongs to Ada.L")
+	if _, _, said := ran(t, "job", "model", job.Job); strings.Contains(said, "download it with") {
+		t.Errorf("the refusal advises the refused command: %s", said)
+	}
 
 	t.Setenv(keys.ConfigVariable, "config")
 	typed(t, "cluster evict "+name)
@@ -76,6 +79,22 @@ func TestAnAccountSharesItsKeysWithoutAFlag(t *testing.T) {
 	typed(t, "job model "+job.Job+" --timeout 2m")
 	t.Setenv(keys.ConfigVariable, "colleague")
 	refused(t, "coordinator job list", "refuses this key")
+}
+
+func TestARestoredLocalClusterNeedsNoStepForTokens(t *testing.T) {
+	skip.Long(t)
+	joinsNothingYet(t)
+	c := newLocalCluster(t)
+	server := runBeside(t, c.serve)
+	typed(t, "token create --role user --timeout 2m")
+	typed(t, "cluster backup backup.tar")
+	server.stop()
+	code, _, advice := ran(t, "cluster", "restore", "backup.tar", "--store", "restored")
+	if code != 0 || !strings.Contains(advice, "`coordinator serve --store restored`") || strings.Contains(advice, "token enable") {
+		t.Errorf("exit code %d:\n%s", code, advice)
+	}
+	runBeside(t, c.serve+" --store restored")
+	typed(t, "token create --role user --timeout 2m")
 }
 
 func TestAnAccountReachesItsOwnInsecureCluster(t *testing.T) {

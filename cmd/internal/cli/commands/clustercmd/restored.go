@@ -1,12 +1,14 @@
 package clustercmd
 
 import (
+	"bytes"
 	"fmt"
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/coordinator"
 	"convoy/internal/system/platform"
+	"convoy/keys"
 )
 
 const whereAuthority = "the folder that `serve --authority` named, or else the folder authority in the founder's data folder"
@@ -27,6 +29,8 @@ func nextSteps(c backup.Metadata, store string) []string {
 	peers := fmt.Sprintf("restore the file for each coordinator, then start them with `coordinator serve --store %s` and their other flags, such as `--peers` and `--tls`", folder)
 	var steps []string
 	switch {
+	case !c.ProtocolsShareOnePort && isOfThisAccount(c):
+		steps = []string{fmt.Sprintf("start the cluster with `coordinator serve --store %s`; if it had several coordinators, restore the file for each, and add their `--peers`", folder)}
 	case c.ProtocolsShareOnePort:
 		steps = []string{found}
 	case coordinator.BackupOmitsTokenRecords(c):
@@ -37,4 +41,19 @@ func nextSteps(c backup.Metadata, store string) []string {
 		steps = []string{peers}
 	}
 	return append(steps, "the restored cluster knows nothing that happened after the backup: repeat later evictions and revocations")
+}
+
+// isOfThisAccount reports whether a backup comes from a local cluster with this account's keys, which needs no
+// further step to take tokens.
+func isOfThisAccount(c backup.Metadata) bool {
+	authority, err := keys.ThisAccount().OpenAuthority()
+	if err != nil {
+		return false
+	}
+	ring, err := authority.Ring()
+	if err != nil {
+		return false
+	}
+	pin := ring.Pin()
+	return bytes.Equal(c.FSMState.Tokens.GetPin(), pin[:])
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"convoy/client"
 	"convoy/cmd/internal/cli/outfile"
@@ -53,6 +54,9 @@ func (r result) unfinished(c *cobra.Command, err error) error {
 
 // undelivered adds advice to an error that has ended a download.
 func (r result) undelivered(c *cobra.Command, err error) error {
+	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Code == codes.PermissionDenied {
+		return err // the same command would be refused again
+	}
 	return advised(err, fmt.Sprintf("the cluster keeps the model: download it with `%s`", r.modelCommand(c)))
 }
 

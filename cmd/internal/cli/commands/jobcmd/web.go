@@ -190,7 +190,7 @@ func (f *webFlags) printLinks(c *cobra.Command, cl *client.Client) error {
 		}
 	}
 	if len(links.Pages) == 0 {
-		return errors.New("no coordinator serves a web UI that this machine can reach: leave out --link to serve one here, or start the coordinators with --http :" + page.Port)
+		return errors.New("no coordinator serves a web UI that this machine can reach: leave out --link to serve one here, or start the coordinators with `coordinator serve --http :" + page.Port + "`")
 	}
 	if f.output == cli.JSON {
 		return cli.WriteJSON(c.OutOrStdout(), links)
