@@ -115,6 +115,24 @@ func TestRecord(t *testing.T) {
 	}
 }
 
+// A run's calibrated file may have other weights than its newest checkpoint, such as the best ones.
+func TestEachModelFileOfARunMeansItself(t *testing.T) {
+	dir, _ := recordOf(t, "000000001")
+	for _, name := range []string{rundir.Model, rundir.Best, rundir.Calibrated} {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		run, err := localFinder(t, new([]string)).Run(t.Context(), path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if model, err := run.Model(t.Context(), false); model != path {
+			t.Errorf("%s means the model in %q: %v", name, model, err)
+		}
+	}
+}
+
 // localFinder fails the test if it connects to a cluster.
 func localFinder(t *testing.T, notes *[]string) *Finder {
 	return &Finder{

@@ -93,7 +93,8 @@ func folderAt(path string) (*folder, error) {
 // fileAt returns the run of a checkpoint, a ledger or another file of a run.
 func fileAt(path string) (*folder, error) {
 	dir, name := filepath.Dir(path), filepath.Base(path)
-	switch keeper := rundir.Keeper(dir, name); {
+	keeper := keeperOf(path)
+	switch {
 	case name == rundir.Model || name == rundir.Best:
 	case keeper == "sweep":
 		return nil, nil
@@ -107,11 +108,20 @@ func fileAt(path string) (*folder, error) {
 	run := &folder{dir: path, home: dir}
 	if job := filepath.Dir(dir); dir == rundir.Checkpoints(job) && rundir.Exists(rundir.Ledger(job)) {
 		run = jobAt(job)
-	} else if rundir.Keeper(dir, name) == "run" {
+	} else if keeper == "run" {
 		run = cmp.Or(trialAt(dir), runAt(dir))
 	}
 	run.model = path
 	return run, nil
+}
+
+// keeperOf is rundir.Keeper for the files that stand for their folder. The calibrated file does not: it is an
+// export, and may have other weights than the folder's model.
+func keeperOf(path string) string {
+	if name := filepath.Base(path); name != rundir.Calibrated {
+		return rundir.Keeper(filepath.Dir(path), name)
+	}
+	return ""
 }
 
 func runAt(dir string) *folder {
@@ -161,7 +171,7 @@ func trialAt(dir string) *folder {
 func hasRuns(path string) bool {
 	if !IsFolder(path) {
 		_, err := checkpoint.Recipe(path)
-		return err == nil || ledger.IsLedgerFile(path) || rundir.Keeper(filepath.Dir(path), filepath.Base(path)) != ""
+		return err == nil || ledger.IsLedgerFile(path) || keeperOf(path) != ""
 	}
 	found := scan(context.Background(), path)
 	return len(found.runs)+len(found.damaged) > 0 || rundir.Exists(filepath.Join(path, rundir.Jobs)) || rundir.Exists(rundir.Ledger(path)) || rundir.Exists(filepath.Join(path, rundir.Model))
