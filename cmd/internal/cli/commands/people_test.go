@@ -208,13 +208,15 @@ func TestARestoreKeepsPeople(t *testing.T) {
 	rejoins("b3")
 }
 
-func TestARestoreStartedWithoutKeysGetsThemLater(t *testing.T) {
+func TestARestoreStartedWithoutItsAuthorityGetsItLater(t *testing.T) {
 	o := openOffice(t)
 	o.on("desk", "cluster backup backup.tar")
 	o.founder.stop()
 	o.restores("new")
+	t.Setenv(keys.ConfigVariable, "server") // it must stay until the coordinator has read its account's keys
 	plain := runBeside(t, "coordinator serve --store new --http off --listen "+o.address+" --nats-listen "+testenv.ReserveAddress(t))
-	o.on("stranger", "job list --timeout 2m --addr "+o.address)
+	o.on("server", "job list --timeout 2m --addr "+o.address)
+	o.refuses("stranger", "job list --addr "+o.address, "needs a key")
 	plain.stop()
 	line := "coordinator serve --store new --http off --authority keys --listen " + o.address
 	const advice = "--init --id r1"
