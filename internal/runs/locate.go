@@ -115,8 +115,9 @@ func fileAt(path string) (*folder, error) {
 	return run, nil
 }
 
-// keeperOf is rundir.Keeper for the files that stand for their folder. The calibrated file does not: it is an
-// export, and may have other weights than the folder's model.
+// keeperOf returns the kind of folder, such as "run" or "sweep", that a file belongs to. It returns "" for the user's
+// own files, and for the calibrated export: that may have other weights than its run's model, so naming it must not
+// open the run.
 func keeperOf(path string) string {
 	if name := filepath.Base(path); name != rundir.Calibrated {
 		return rundir.Keeper(filepath.Dir(path), name)

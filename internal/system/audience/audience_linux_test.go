@@ -162,14 +162,12 @@ func TestACLs(t *testing.T) {
 }
 
 func TestCovers(t *testing.T) {
+	t.Setenv("GOTMPDIR", "/tmp") // the parent of t.TempDir must be open to other accounts
 	project(t)
 	if !Owner.Covers("out") {
 		t.Error("a private folder above does not count")
 	}
 	must(t, errors.Join(os.Chmod(".", 0o755), os.Chmod("..", 0o755)))
-	if os.TempDir() != "/tmp" {
-		t.Skip("only /tmp is sure to be open to other accounts")
-	}
 	for mode, want := range map[fs.FileMode][3]bool{0o700: {true, true, true}, 0o711: {true, true, true}, 0o750: {false, true, true}, 0o755: {false, false, true}} {
 		must(t, os.Chmod("out", mode))
 		if got := [3]bool{Owner.Covers("out"), ownGroup().Covers("out"), Everyone.Covers("out")}; got != want {

@@ -11,14 +11,12 @@ import (
 
 func TestSortingShowsNoPrivateNamesInAnOpenFolder(t *testing.T) {
 	skip.Long(t)
+	t.Setenv("GOTMPDIR", "/tmp") // the parent of t.TempDir must be open to other accounts
 	t.Chdir(t.TempDir())
 	addPhotos(t, "open", 0, 16, 1, "red", "green")
 	addPhotos(t, "private", 100, 104, 1, "red", "green")
 	for _, dir := range []string{"..", ".", "open", "open/red"} {
 		must(t, os.Chmod(dir, 0o755))
-	}
-	if os.TempDir() != "/tmp" {
-		t.Skip("only /tmp is sure to be open to other accounts")
 	}
 	must(t, os.Chmod("private", 0o700))
 	says(t, 0, "train --data open --epochs 1 --out run"+onColours)
