@@ -1,0 +1,3 @@
+package gpu
+
+func winogradConstants() map[string]any { return nil }
