@@ -59,9 +59,9 @@ type auxiliaryClassifierOp struct {
 	computeLoss      lossFunc
 
 	// logits holds the auxiliary classifier's outputs, and gradLogits the
-	// gradient of the loss with respect to them.
-	logits, gradLogits []float32
-	exampleLosses      []float64
+	// gradient of the loss with respect to them. uploadedGradLogits is a device's copy of that.
+	logits, gradLogits, uploadedGradLogits []float32
+	exampleLosses                          []float64
 }
 
 // checkOutputShape returns an error unless the auxiliary classifier's output
@@ -84,25 +84,26 @@ func (a *auxiliaryClassifierOp) memoryBytes(microBatchOffsets []int) (packedByte
 
 func (a *auxiliaryClassifierOp) forward(r *runContext, x, y kernels.Maps) {
 	if !startAtSameAddress(x, y) {
-		kernels.CopyMaps(r.pool, r.numExamples*a.passThroughShape.numPixels(), a.passThroughShape.C, x, y)
+		r.copyMaps(a.passThroughShape, x, y)
 	}
 }
 
 func (a *auxiliaryClassifierOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
 	wanted := gx.V != nil
 	if wanted && !startAtSameAddress(gy, gx) {
-		kernels.CopyMaps(r.pool, r.numExamples*a.passThroughShape.numPixels(), a.passThroughShape.C, gy, gx)
+		r.copyMaps(a.passThroughShape, gy, gx)
 	}
 	end := a.classifier.outShape()
-	y, g := r.mapsInBuffer(&a.logits, end), r.mapsInBuffer(&a.gradLogits, end)
+	y := r.mapsInBuffer(&a.logits, end)
 	a.classifier.forward(r, x, y)
-	a.exampleLosses = floats.Grown(a.exampleLosses, r.numExamples)
-	r.computeLoss(a.computeLoss, end.C, y.V, r.labels, a.exampleLosses, g.V)
-	for i := range g.V {
-		g.V[i] *= a.lossWeight
+	a.exampleLosses, a.gradLogits = floats.Grown(a.exampleLosses, r.numExamples), floats.GrownAligned(a.gradLogits, len(y.V))
+	r.computeLoss(a.computeLoss, end.C, r.toCPUMemory(y.V), r.labels, a.exampleLosses, a.gradLogits)
+	for i := range a.gradLogits {
+		a.gradLogits[i] *= a.lossWeight
 	}
 	for i, l := range a.exampleLosses {
 		r.exampleLosses[i] += float64(float64(a.lossWeight) * l)
 	}
+	g := kernels.Maps{V: r.toOperatorMemory(&a.uploadedGradLogits, a.gradLogits), Pitch: end.C}
 	a.classifier.backward(r, x, y, g, gx, wanted)
 }

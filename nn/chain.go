@@ -332,19 +332,19 @@ func (c *opChain) needsNHWCConversion() bool {
 // operator reads. If that needs a conversion to NHWC, the result is stored in
 // buffer.
 func (c *opChain) toInputLayout(r *runContext, images []float32, buffer *[]float32) kernels.Maps {
-	in := c.nodes[0].inShape
+	in, images := c.nodes[0].inShape, r.toOperatorMemory(&r.uploadedInput, images)
 	if !c.needsNHWCConversion() {
 		return kernels.Maps{V: images, Pitch: in.C}
 	}
 	(*threads.Pool)(r.pool).Begin("images to NHWC", "")
 	x := r.mapsInBuffer(buffer, in)
-	kernels.NCHWToMaps(r.pool, r.numExamples, in.C, in.numPixels(), images, x)
+	r.imagesToMaps(in, images, x)
 	return x
 }
 
 func (c *opChain) forward(r *runContext, x, y kernels.Maps) {
 	if x, ok := c.forwardRange(c.forwardStartNodeIndex, len(c.nodes), r, x, y); ok && !startAtSameAddress(x, y) {
-		kernels.CopyMaps(r.pool, r.numExamples*c.outShape().numPixels(), c.outShape().C, x, y)
+		r.copyMaps(c.outShape(), x, y)
 	}
 }
 
@@ -398,7 +398,7 @@ func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate 
 	if out := c.outShape(); c.requiresContiguousOutput() && gy.Pitch != out.C {
 		strided := gy
 		gy = r.activationGradMaps(c.nestingDepth, 0, out)
-		kernels.CopyMaps(r.pool, r.numExamples*out.numPixels(), out.C, strided, gy)
+		r.copyMaps(out, strided, gy)
 	}
 	for i := len(c.nodes) - 1; i >= c.lowestBackwardNodeIndex; i-- {
 		if c.nestingDepth == 0 && r.isCancelled() {
@@ -423,7 +423,7 @@ func (c *opChain) backward(r *runContext, _, _, gy, gx kernels.Maps, accumulate 
 			r.reportGradSuffixComplete(node.paramOffset)
 		}
 		if i == 0 && accumulate && !adds && c.needsInputGrad {
-			kernels.AddMaps(r.pool, r.numExamples*node.inShape.numPixels(), node.inShape.C, to, gx)
+			r.addMaps(node.inShape, to, gx)
 		}
 		gy = to
 	}

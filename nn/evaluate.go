@@ -20,7 +20,12 @@ const (
 
 // Piece returns the sub-batch size of evaluations: the maximum number of
 // examples that one forward pass computes at a time.
-func (p *Pass) Piece() int { return p.evalSubBatchSize }
+func (p *Pass) Piece() int {
+	if p.net.Device() != nil && !p.memoryLimited {
+		return max(p.evalSubBatchSize, deviceSubBatchSize)
+	}
+	return p.evalSubBatchSize
+}
 
 // EvaluatedAtOnce returns how many examples an evaluation with numThreads
 // threads holds in memory at a time, unless Pass.LimitEvaluation lowers that

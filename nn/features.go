@@ -131,6 +131,9 @@ func (v *Viewer) Features(params []float32, training bool, b Batch, cuts []Cut, 
 	r.params, r.training = params, training
 	p.packNodeWeights(0, cuts[len(cuts)-1].Operators)
 	teams, subBatchSize := p.planSubBatches(len(b.Labels))
+	if p.net.Device() != nil {
+		teams, subBatchSize = 1, p.Piece()
+	}
 	rounds, views := (len(b.Labels)+teams*subBatchSize-1)/(teams*subBatchSize), v.testTimeAugmentations.enumerate()
 	for low, n := 0, 0; rounds > 0; low, rounds = low+n, rounds-1 {
 		n = (len(b.Labels) - low + rounds - 1) / rounds
@@ -171,7 +174,8 @@ func (p *Pass) computeFrozenPrefixFeatures(b Batch, views []augmentedView, cuts 
 					return
 				}
 				s := cut.Shape
-				kernels.CopyMaps(r.pool, r.numExamples*s.numPixels(), s.C, x, kernels.Maps{V: to[low*s.Len():], Pitch: s.C})
+				features := kernels.Maps{V: r.toCPUMemory(x.V[:r.numExamples*s.Len()]), Pitch: s.C}
+				kernels.CopyMaps(r.pool, r.numExamples*s.numPixels(), s.C, features, kernels.Maps{V: to[low*s.Len():], Pitch: s.C})
 				first, to = cut.Operators, to[n*s.Len():]
 			}
 		}

@@ -42,7 +42,12 @@ func (n *Net) WithLayout(layout []gradient.Tensor) (*Net, error) {
 			frozen[t.Layer()] = true
 		}
 	}
-	return buildNet(n.layers, n.inShape, n.options, frozen)
+	net, err := buildNet(n.layers, n.inShape, n.options, frozen)
+	if err != nil {
+		return nil, err
+	}
+	net.placement = n.placement
+	return net, nil
 }
 
 // isLayerOrAncestorName reports whether name equals the dotted layer name layer, or

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"convoy/gradient"
-	"convoy/internal/numeric/floats"
 	"convoy/kernels"
 )
 
@@ -68,8 +67,7 @@ func (g gradBuffer) sliceExamples(low, high int) gradBuffer {
 func (r *runContext) paramGrad(w paramRange) []float32 {
 	switch {
 	case w.frozen:
-		r.scratch = floats.Grown(r.scratch, w.size())
-		return r.scratch
+		return r.growBuffer(&r.discardedGrad, w.size())
 	case r.grad.layout != nil && w.size() > 0:
 		w.start, w.end = r.grad.layout.Window(w.start, w.end)
 	}
@@ -106,6 +104,6 @@ func (g gradBuffer) gradFactorLayoutOf(w paramRange) *gradient.Product {
 // receiver of the gradient multiplies the two to get the weight gradient.
 func (r *runContext) writePerExampleGradFactors(p *gradient.Product, x, gy kernels.Maps) {
 	row := r.grad.perExampleGradFactors[p.At:]
-	kernels.CopyMaps(r.pool, r.numExamples, p.In, x, kernels.Maps{V: row, Pitch: r.grad.layout.Row})
-	kernels.CopyMaps(r.pool, r.numExamples, p.Out, gy, kernels.Maps{V: row[p.In:], Pitch: r.grad.layout.Row})
+	r.copyMaps(Shape{p.In, 1, 1}, x, kernels.Maps{V: row, Pitch: r.grad.layout.Row})
+	r.copyMaps(Shape{p.Out, 1, 1}, gy, kernels.Maps{V: row[p.In:], Pitch: r.grad.layout.Row})
 }

@@ -43,6 +43,8 @@ type Inference struct {
 	// hides the embeddings or the last feature maps, which Run.Features and
 	// Run.Evidence need.
 	featureExposingVariant func() *Inference
+	// onDevice computes the requests if the network has a Device, and is nil otherwise.
+	onDevice *deviceInference
 }
 
 // NewInference prepares the network for prediction with the given parameters,
@@ -57,6 +59,9 @@ func (n *Net) NewInference(params []float32, views Views) *Inference {
 	f.opsOwningPackedWeights, f.batching, f.headNodeIndex = packers, newInferenceBatching(op, n.numParams), op.lastNodeWithWeights()
 	if g := &f.batching; n.options.Int16 {
 		g.maxLateLayersBatchSize = max(g.earlyLayersBatchSize, min(g.maxLateLayersBatchSize, n.int16SubBatchSize()))
+	}
+	if n.Device() != nil {
+		f.onDevice = newDeviceInference(n, params)
 	}
 	nodes := op.nodes
 	for i, node := range nodes {
@@ -181,6 +186,12 @@ func (r *Run) runInference(q inferenceRequest) {
 	if len(q.results) != n*q.resultsPerImage || len(q.images) != n*in.Len() {
 		panic(fmt.Sprintf("nn: images of %d values and results of %d, want %v and %d each", len(q.images), len(q.results), in, q.resultsPerImage))
 	}
+	if device := r.inference.onDevice; device != nil {
+		done := device.compute(r, q, n)
+		if q.images, q.results, n = q.images[done*in.Len():], q.results[done*q.resultsPerImage:], n-done; n == 0 {
+			return
+		}
+	}
 	teams := max(min(r.pool.Threads(), n/g.minImagesPerThreadTeam), 1)
 	r.currentRequest, r.numImages, r.numImageBatches = q, n, min((n+teams*g.maxLateLayersBatchSize-1)/(teams*g.maxLateLayersBatchSize)*teams, n)
 	pool := (*threads.Pool)(r.pool)
@@ -199,5 +210,5 @@ func (j *inferenceThreadTeamJob) Item(pool *threads.Pool, team, i int) {
 	}
 	e := j.engineByThreadTeam[team]
 	e.run.pool, e.run.cancelCh = (*kernels.Pool)(pool), j.cancelCh
-	e.inferImageBatch(&j.currentRequest, i*j.numImages/j.numImageBatches, (i+1)*j.numImages/j.numImageBatches)
+	e.inferImageBatch(nil, &j.currentRequest, i*j.numImages/j.numImageBatches, (i+1)*j.numImages/j.numImageBatches)
 }

@@ -81,13 +81,19 @@ type inferenceRequest struct {
 
 // inferImageBatch computes the results for the request's images [low, high),
 // averaged over the test-time augmentations. The range holds at most
-// maxLateLayersBatchSize images.
-func (e *inferenceEngine) inferImageBatch(q *inferenceRequest, low, high int) {
+// maxLateLayersBatchSize images, unless the layers run in devicePass, which is nil for the CPU.
+func (e *inferenceEngine) inferImageBatch(devicePass *Pass, q *inferenceRequest, low, high int) {
 	f, size := e.inference, e.inference.net.inShape.Len()
 	mean := q.results[low*q.resultsPerImage : high*q.resultsPerImage]
 	clear(mean)
 	for _, view := range f.augmentedViews {
-		y, ok := e.forwardEarlyAndLateLayers(view, q.images[low*size:high*size], high-low, q.endNodeIndex)
+		var y kernels.Maps
+		var ok bool
+		if images := q.images[low*size : high*size]; devicePass != nil {
+			y, ok = e.forwardOnDevice(devicePass, view, images, high-low, q.wantsEmbeddings)
+		} else {
+			y, ok = e.forwardEarlyAndLateLayers(view, images, high-low, q.endNodeIndex)
+		}
 		if !ok {
 			return
 		}

@@ -157,6 +157,8 @@ type Net struct {
 	frozenLayerNames map[string]bool
 	loss             Loss
 	computeLoss      lossFunc
+	// placement is the device on which the network computes, or nil for the CPU.
+	placement *placement
 }
 
 // Build returns the network that applies the model's layers to inputs of shape

@@ -19,7 +19,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, layerName str
 	if len(params) != n.numParams || len(image) != n.inShape.Len() {
 		panic(fmt.Sprintf("nn: observe %d parameters and an image of %d values, want %d and %v", len(params), len(image), n.numParams, n.inShape))
 	}
-	unfused := *n
+	unfused := n.On(nil, nil)
 	unfused.enabledGraphRewrites = []*graphRewrite{&fullInputConvToLinear}
 	p := unfused.NewPass(pool)
 	p.run.numExamples = 1
@@ -32,7 +32,7 @@ func (n *Net) Observe(pool *kernels.Pool, params, image []float32, layerName str
 		}
 	}
 	p.beginPass(params, false)
-	p.ops.forward(&p.run, p.inputMaps(image), p.run.mapsInBuffer(&p.logits, n.outShape))
+	p.ops.forward(&p.run, p.inputMaps(image), p.run.mapsInBuffer(&p.outputBuffer, n.outShape))
 	if values == nil {
 		return shape, nil, n.unknownLayerError(layerName)
 	}

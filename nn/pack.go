@@ -55,7 +55,7 @@ type packedWeightsVersion struct {
 
 // packNodeWeights packs the weights of the nodes [firstNode, endNode) into the
 // kernels' layout. It skips frozen nodes whose packed weights are still valid
-// (see HoldFrozen).
+// (see HoldFrozen). With an accelerator, it only marks the weights as changed.
 func (p *Pass) packNodeWeights(firstNode, endNode int) {
 	version, list := packedWeightsVersion{p.frozenPrefix.frozenParamsVersion, p.run.training}, p.activeWeightPackers[:0]
 	for i := firstNode; i < endNode; i++ {
@@ -63,13 +63,30 @@ func (p *Pass) packNodeWeights(firstNode, endNode int) {
 		if frozen && version.frozenParamsVersion > 0 && p.packedVersionByFrozenNode[i] == version {
 			continue
 		}
-		list = p.ops.appendWeightPackers(list, i, i+1, &p.run)
+		if p.accelerator != nil {
+			p.accelerator.invalidateWeights(i)
+			p.needsPackingByNode[i] = true
+		} else {
+			list = p.ops.appendWeightPackers(list, i, i+1, &p.run)
+		}
 		if frozen {
 			p.packedVersionByFrozenNode[i] = version
 		}
 	}
 	p.activeWeightPackers = list
 	p.weightPackingJob.packAll(list, &p.run)
+}
+
+// packDeferredWeights packs those weights of the nodes [firstNode, endNode) that packNodeWeights has left to
+// the accelerator. Call it before the CPU computes in the accelerator's place.
+func (p *Pass) packDeferredWeights(firstNode, endNode int) {
+	p.activeWeightPackers = p.activeWeightPackers[:0]
+	for i := firstNode; i < endNode; i++ {
+		if p.needsPackingByNode[i] {
+			p.activeWeightPackers, p.needsPackingByNode[i] = p.ops.appendWeightPackers(p.activeWeightPackers, i, i+1, &p.run), false
+		}
+	}
+	p.weightPackingJob.packAll(p.activeWeightPackers, &p.run)
 }
 
 // A weightPackingJob packs the weights of many layers in parallel. First all

@@ -78,6 +78,17 @@ func (b Batch) Slice(low, high int) Batch {
 	return b
 }
 
+// subtree returns the batch of some consecutive micro-batches of b. cuts is their part of b.Cuts. The
+// result's Cuts reuse the memory of buffer.
+func (b Batch) subtree(cuts, buffer []int) Batch {
+	b = b.Slice(cuts[0], cuts[len(cuts)-1])
+	b.Cuts = buffer[:0]
+	for _, c := range cuts {
+		b.Cuts = append(b.Cuts, c-cuts[0])
+	}
+	return b
+}
+
 // waitUntilExamplesLoaded blocks until all examples of the batch are loaded. It calls
 // b.Ready from the pool's threads, so that they prepare the examples in
 // parallel.
@@ -116,7 +127,9 @@ func (s *Sums) add(t Sums) {
 // batch's metadata. Each thread team has its own runContext. During a pass,
 // only the goroutine that runs the team's operators changes it.
 type runContext struct {
-	pool              *kernels.Pool
+	pool *kernels.Pool
+	// device is the memory of the feature maps and of grad, or nil for the CPU's.
+	device            deviceMemory
 	params            []float32
 	grad              gradBuffer
 	numExamples       int
@@ -161,8 +174,12 @@ type runContext struct {
 	activationGradBuffers [][2][]float32
 	// scratch is temporary memory for the operator that is running. The next
 	// operator may overwrite it.
-	scratch                 []float32
-	singleMicroBatchOffsets [2]int
+	scratch []float32
+	// discardedGrad receives the gradients of frozen parameters.
+	discardedGrad []float32
+	// uploadedInput and uploadedGradLogits are a device's copies of the input and of the loss's gradient.
+	uploadedInput, uploadedGradLogits []float32
+	singleMicroBatchOffsets           [2]int
 }
 
 // effectiveMicroBatchOffsets returns the micro-batch boundaries of the current
@@ -208,11 +225,7 @@ func (r *runContext) reportGradSuffixComplete(firstCompleteParam int) {
 // the current pass, backed by *buffer. It reallocates the buffer if the buffer
 // is too small.
 func (r *runContext) mapsInBuffer(buffer *[]float32, s Shape) kernels.Maps {
-	n := r.numExamples * s.Len()
-	if cap(*buffer) < n {
-		*buffer = kernels.Floats(n)
-	}
-	return kernels.Maps{V: (*buffer)[:n], Pitch: s.C}
+	return kernels.Maps{V: r.growBuffer(buffer, r.numExamples*s.Len()), Pitch: s.C}
 }
 
 // activationGradMaps returns feature maps of shape s for an activation
@@ -251,8 +264,9 @@ type Pass struct {
 	// imagesNHWC holds the input images converted to NHWC. It is unused if the
 	// first operator needs no conversion.
 	imagesNHWC []float32
-	logits     []float32
-	gradLogits []float32
+	// outputBuffer receives the network's output, and logits is that output in the CPU's memory.
+	outputBuffer, logits []float32
+	gradLogits           []float32
 	// frozenPrefixOutputs holds the outputs of the frozen first layers that
 	// computeFrozenPrefixFeatures returns.
 	frozenPrefixOutputs []float32
@@ -273,6 +287,12 @@ type Pass struct {
 	activeWeightPackers []nodeWeightPacker
 	weightPackingJob    weightPackingJob
 
+	// accelerator computes in place of the CPU. It is nil unless the network has a Device.
+	accelerator accelerator
+	// needsPackingByNode marks the nodes whose weights the CPU must pack before it computes them. It is nil
+	// without an accelerator, because the CPU then packs them at the start of each call.
+	needsPackingByNode []bool
+
 	teams                   threadTeams
 	splitBatchGradientJob   splitBatchGradientJob
 	forwardSubBatchWorkload subBatchWorkload
@@ -287,10 +307,14 @@ func (n *Net) NewPass(pool *kernels.Pool) *Pass {
 	op.shareFrozenActivationBuffers()
 	_, activations := op.memoryBytes([]int{0, 1})
 	subBatchSize := max(1, min(maxEvalSubBatchExamples, maxEvalActivationBytes/max(1, activations)))
-	return &Pass{
+	p := &Pass{
 		net: n, ops: op, pool: pool, evalSubBatchSize: subBatchSize, frozenPrefix: &frozenPrefixState{}, packedVersionByFrozenNode: make([]packedWeightsVersion, op.latestFeatureCacheCut(false).Operators),
 		run: runContext{pool: pool, sharedTargets: &Targets{}},
 	}
+	if device := n.Device(); device != nil {
+		p.accelerator, p.needsPackingByNode = device.newAccelerator(n), make([]bool, len(op.nodes))
+	}
+	return p
 }
 
 // AbandonWhen sets the cancellation channel of the Pass. Once done is closed,
@@ -316,6 +340,12 @@ func (p *Pass) Gradient(params []float32, b Batch, grad []float32) Sums {
 	}
 	p.beginPass(params, true)
 	defer func() { p.run.params, p.run.onGradSuffixComplete = nil, nil }()
+	if p.accelerator != nil {
+		if sums, ok := p.accelerator.gradient(p, b, grad); ok {
+			return sums
+		}
+		p.packDeferredWeights(p.ops.forwardStartNodeIndex, len(p.ops.nodes))
+	}
 	if blocks := p.numBatchBlocks(b); blocks > 1 {
 		return p.splitBatchGradientJob.computeGradient(p, blocks, b, to)
 	}
@@ -333,14 +363,17 @@ func (p *Pass) gradientOnOneThreadTeam(b Batch, grad gradBuffer) Sums {
 	r.grad, r.microBatchOffsets, r.lossScale = grad, b.Cuts, b.Scale
 	r.sketchBases = b.Bases
 	defer func() { r.sketchBases = nil }()
-	p.net.zeroFrozenGrads(r.grad)
+	if r.device == nil {
+		p.net.zeroFrozenGrads(r.grad)
+	}
 	r.seed, r.step, r.offsetInGlobalBatch = b.Seed, b.Step, b.First
 	p.gradLogits = floats.Grown(p.gradLogits, n*p.net.Classes())
 	p.exampleLosses = floats.Grown(p.exampleLosses, n)
 	r.labels, r.exampleLosses, r.mixup.secondLabels = b.Labels, p.exampleLosses, b.Second
 	r.distillation.Teaching, r.distillation.studentLoss = b.Teaching, unwrapCriterion(p.net.loss)
 	hits := p.forwardAndLoss(b.Images, b.Labels, p.exampleLosses, p.gradLogits)
-	p.ops.backward(r, kernels.Maps{}, kernels.Maps{}, kernels.Maps{V: p.gradLogits, Pitch: p.net.Classes()}, kernels.Maps{}, false)
+	gy := kernels.Maps{V: r.toOperatorMemory(&r.uploadedGradLogits, p.gradLogits), Pitch: p.net.Classes()}
+	p.ops.backward(r, kernels.Maps{}, kernels.Maps{}, gy, kernels.Maps{}, false)
 	r.grad, r.microBatchOffsets, r.labels, r.exampleLosses, r.mixup.secondLabels, r.distillation.Teaching = gradBuffer{}, nil, nil, nil, nil, nil
 	return p.sumMetrics(hits, b.Cuts)
 }
@@ -359,10 +392,25 @@ func (p *Pass) beginPass(params []float32, training bool) {
 func (p *Pass) forwardAndLoss(images []float32, labels []int32, losses []float64, gy []float32) kernels.Hits {
 	r := &p.run
 	r.numExamples = len(labels)
-	y := r.mapsInBuffer(&p.logits, p.net.outShape)
+	y := r.mapsInBuffer(&p.outputBuffer, p.net.outShape)
 	p.ops.forward(r, p.inputMaps(images), y)
+	p.logits = r.toCPUMemory(y.V)
 	(*threads.Pool)(r.pool).Begin("loss", "")
-	return r.computeLoss(p.net.computeLoss, p.net.Classes(), y.V, labels, losses, gy)
+	return r.computeLoss(p.net.computeLoss, p.net.Classes(), p.logits, labels, losses, gy)
+}
+
+// forwardNodes runs the forward pass of n examples up to the node before endNode, and returns that node's
+// output in the CPU's memory. The result is undefined if the pass is cancelled.
+func (p *Pass) forwardNodes(inputs []float32, n, endNode int) []float32 {
+	r := &p.run
+	r.numExamples, r.singleMicroBatchOffsets[1], r.microBatchOffsets = n, n, r.singleMicroBatchOffsets[:]
+	defer func() { r.microBatchOffsets = nil }()
+	y, ok := p.ops.forwardRange(p.ops.forwardStartNodeIndex, endNode, r, p.inputMaps(inputs), r.mapsInBuffer(&p.outputBuffer, p.net.outShape))
+	size := n * p.ops.inputShapeAt(endNode).Len()
+	if !ok {
+		return make([]float32, size)
+	}
+	return r.toCPUMemory(y.V[:size])
 }
 
 // inputMaps returns a batch's input values as feature maps for the first
@@ -370,7 +418,7 @@ func (p *Pass) forwardAndLoss(images []float32, labels []int32, losses []float64
 // a conversion.
 func (p *Pass) inputMaps(values []float32) kernels.Maps {
 	if start := p.frozenPrefix.cachedFeatureCut; start.Operators > 0 {
-		return kernels.Maps{V: values, Pitch: start.Shape.C}
+		return kernels.Maps{V: p.run.toOperatorMemory(&p.run.uploadedInput, values), Pitch: start.Shape.C}
 	}
 	return p.toInputLayout(values)
 }

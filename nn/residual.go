@@ -128,6 +128,6 @@ func (op *residualOp) backward(r *runContext, x, y, gy, gx kernels.Maps, accumul
 	case op.shortcut != nil:
 		op.shortcut.backward(r, x, op.shortcutAddEpilogue.shortcut, gy, gx, true)
 	case gx.V != nil && !over:
-		kernels.AddMaps(r.pool, r.numExamples*op.outShape().numPixels(), op.outShape().C, gy, gx)
+		r.addMaps(op.outShape(), gy, gx)
 	}
 }

@@ -3,12 +3,12 @@ package nn
 // A subBatchWorkload divides a forward-only pass into sub-batches of nearly
 // equal size, which thread teams compute independently.
 type subBatchWorkload struct {
-	numExamples, numSubBatches int
-	computeSubBatch            func(team *Pass, low, high int)
+	firstExample, numExamples, numSubBatches int
+	computeSubBatch                          func(team *Pass, low, high int)
 }
 
 func (w *subBatchWorkload) computeWorkItem(team *Pass, i int) {
-	w.computeSubBatch(team, i*w.numExamples/w.numSubBatches, (i+1)*w.numExamples/w.numSubBatches)
+	w.computeSubBatch(team, w.firstExample+i*w.numExamples/w.numSubBatches, w.firstExample+(i+1)*w.numExamples/w.numSubBatches)
 }
 
 // planSubBatches returns how many thread teams compute a forward-only pass over
@@ -34,11 +34,19 @@ func (p *Pass) planSubBatches(numExamples int) (numTeams, subBatchSize int) {
 // forEachSubBatch divides numExamples examples into sub-batches, and calls
 // compute for each range [low, high) on one of several parallel thread teams.
 // compute may run the nodes [firstNode, endNode), whose weights p must already
-// have packed.
+// have packed. If p has an accelerator, the team is that accelerator's Pass.
 func (p *Pass) forEachSubBatch(numExamples, firstNode, endNode int, compute func(team *Pass, low, high int)) {
+	first := 0
+	if p.accelerator != nil {
+		if first = p.accelerator.forEachSubBatch(p, numExamples, firstNode, endNode, compute); first == numExamples {
+			return
+		}
+		p.packDeferredWeights(firstNode, endNode)
+	}
+	numExamples -= first
 	teams, size := p.planSubBatches(numExamples)
 	rounds := (numExamples + teams*size - 1) / (teams * size)
-	p.forwardSubBatchWorkload = subBatchWorkload{numExamples, min(numExamples, rounds*teams), compute}
+	p.forwardSubBatchWorkload = subBatchWorkload{first, numExamples, min(numExamples, rounds*teams), compute}
 	defer func() { p.forwardSubBatchWorkload.computeSubBatch = nil }()
 	p.runOnThreadTeams(teams, p.forwardSubBatchWorkload.numSubBatches, firstNode, endNode, &p.forwardSubBatchWorkload)
 }

@@ -94,12 +94,8 @@ func (g *splitBatchGradientJob) splitIntoBlocks(numBlocks int) {
 	width := (len(g.batch.Cuts) - 1) / numBlocks
 	for i := range g.blocks {
 		block, cuts := &g.blocks[i], g.batch.Cuts[i*width:][:width+1]
-		low, high, blockCuts := cuts[0], cuts[width], block.batch.Cuts[:0]
-		for _, c := range cuts {
-			blockCuts = append(blockCuts, c-low)
-		}
-		block.batch, block.grad = g.batch.Slice(low, high), g.totalGrad.sliceExamples(low, high)
-		block.batch.Cuts = blockCuts
+		low, high := cuts[0], cuts[width]
+		block.batch, block.grad = g.batch.subtree(cuts, block.batch.Cuts), g.totalGrad.sliceExamples(low, high)
 		block.gradCompleteFromParam.Store(0)
 		if low < high {
 			block.gradCompleteFromParam.Store(int64(g.pass.net.numParams))
