@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"convoy/kernels/gpu"
 )
 
 // errNoGPUKernels begins the reason why a network cannot run on a GPU.
@@ -62,6 +64,16 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		// gpu_elementwise.go
 
 		// gpu_pool.go
+	case *maxPoolOp:
+		return gpuMaxPoolOp{op, g.stream}
+	case *avgPoolOp:
+		return gpuAvgPoolOp{op, g.stream}
+	case *zeroPadShortcutOp:
+		return gpuZeroPadShortcutOp{op, g.stream}
+	case *lrnOp:
+		if gpu.SupportsLRN(op.settings) {
+			return gpuLRNOp{op, g.stream}
+		}
 
 		// gpu_transformer.go
 	}

@@ -10,8 +10,8 @@ func AddMaps(s *Stream, pixels, c int, x, sum Maps) {
 	s.forEach("maps.addMaps", pixels*c, newDivisor(c), x, sum)
 }
 
-// clearMaps sets c channels of each pixel of y to 0.
-func clearMaps(s *Stream, pixels, c int, y Maps) {
+// ClearMaps sets c channels of each pixel of y to 0.
+func ClearMaps(s *Stream, pixels, c int, y Maps) {
 	s.forEach("maps.clearMaps", pixels*c, newDivisor(c), y)
 }
 

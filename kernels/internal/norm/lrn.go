@@ -19,6 +19,15 @@ type LRN struct {
 	Alpha, Beta, K float32
 }
 
+// SquareRootsBeta is AlexNet's exponent Beta, whose power is computed from two square roots.
+const SquareRootsBeta = 0.75
+
+// AlphaOverSize returns the factor of the sum of squares in the denominator.
+func (l LRN) AlphaOverSize() float32 { return l.Alpha / float32(l.Size) }
+
+// CrossChannelGradScale returns −2·Alpha·Beta/Size, the factor of the cross-channel term in the input gradient.
+func (l LRN) CrossChannelGradScale() float32 { return -2 * float32(l.Alpha*l.Beta) / float32(l.Size) }
+
 // An lrnJob is the thread pool job of local response normalisation, forward or
 // backward. Each task computes a range of pixels. In the backward pass, yOrGx
 // receives the input gradient; in the forward pass, gy is empty.
@@ -96,7 +105,7 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 		crossChannelTerms: unsafe.Pointer(&rows[3][size]), crossChannelWindowStart: unsafe.Pointer(&rows[3][size-(size-1)/2]),
 		directGradTerms: unsafe.Pointer(&rows[4][0]),
 		numChannels:     j.paddedChannels(), channelWindowSize: size,
-		alphaOverSize: j.params.Alpha / float32(j.params.Size), biasK: j.params.K, crossChannelGradScale: -2 * float32(j.params.Alpha*j.params.Beta) / float32(j.params.Size),
+		alphaOverSize: j.params.AlphaOverSize(), biasK: j.params.K, crossChannelGradScale: j.params.CrossChannelGradScale(),
 		lrnParams: &j.params,
 	}
 	y := j.yOrGx.V[i*j.yOrGx.Pitch:][:j.numChannels]
@@ -105,7 +114,7 @@ func (j *lrnJob) computePixel(a *channels, rows *[numLRNScratchRows][]float32, i
 		a.result = unsafe.Pointer(&rows[2][0])
 	}
 	loops := lrnLoops.Active()
-	if j.params.Beta != 0.75 {
+	if j.params.Beta != SquareRootsBeta {
 		loops = &lrnLoops[isa.Generic]
 	}
 	if j.gy.V != nil {
@@ -215,7 +224,7 @@ func (a *channels) lrnDenominator(c int) (d, power float32) {
 // PowerOfBeta returns d raised to the exponent Beta of the local response
 // normalisation. For a Beta of 0.75 it computes √d·√√d, as the assembly does.
 func (l *LRN) PowerOfBeta(d float32) float32 {
-	if l.Beta == 0.75 {
+	if l.Beta == SquareRootsBeta {
 		root := sqrt(d)
 		return root * sqrt(root)
 	}
