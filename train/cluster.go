@@ -153,7 +153,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	for n := range s.Workers {
 		id := s.workerID(n + 1)
 		cfg := worker.Config{
-			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationOutputCache: s.scores,
+			ID: id, ClusterName: runs.ClusterName, Threads: s.Threads, Device: s.Device, DeviceNote: s.noteDevice, ColocatedWorkerCount: s.Workers, OpenDataset: sets.open, AllowedDatasetLocations: sets.places, FeatureCache: kept(), EvaluationOutputCache: s.scores,
 			TLSKeys: ring, CoordinatorConns: cl.Connections, Log: log.With(zap.String("worker", id)),
 		}
 		group.Go(func() error { return RunLocalWorker(ctx, server, cfg) })

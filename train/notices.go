@@ -2,6 +2,7 @@ package train
 
 import (
 	"path/filepath"
+	"slices"
 
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
@@ -29,6 +30,20 @@ func (s *session) tell(n Notice) {
 		s.emit(Warning(n.String()))
 	case n.Weight == notice.Note:
 		s.emit(Note(n.String()))
+	}
+}
+
+// noteDevice says immediately why a network has left the device, unless it has said the same before. Any
+// goroutine may call it.
+func (s *session) noteDevice(message string) {
+	s.emitting.Lock()
+	isNew := !slices.Contains(s.deviceNotes, message)
+	if isNew {
+		s.deviceNotes = append(s.deviceNotes, message)
+	}
+	s.emitting.Unlock()
+	if isNew {
+		s.emit(Note(message))
 	}
 }
 

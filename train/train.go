@@ -29,6 +29,7 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/nn"
 )
 
 // Options say where and how a job is trained. None of them changes the model.
@@ -40,6 +41,9 @@ type Options struct {
 	// Threads is the number of threads of each worker. The default is the cores divided by the
 	// workers.
 	Threads int
+	// Device, if not nil, is a GPU that computes the networks in place of the CPU. All workers share it. If a
+	// network cannot run there, a [Note] says why, and the CPU computes it.
+	Device nn.Device
 	// FeatureMemory limits the bytes of the feature cache, in which the workers keep the outputs
 	// of frozen first layers for later epochs. The default is 16 GiB, and a negative number
 	// disables the cache. It takes at most half of the memory that the job leaves.
@@ -105,6 +109,8 @@ type session struct {
 	seen     notice.Seen
 	told     notice.List
 	loop     epochLoop
+	// deviceNotes says why networks have left Options.Device. emitting guards it, because workers add to it.
+	deviceNotes []string
 
 	// othersMayJoin says that workers of other machines are expected. A dry run sets it without Options.Share.
 	othersMayJoin bool

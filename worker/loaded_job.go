@@ -130,6 +130,7 @@ func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.DataLo
 	if err != nil {
 		return nil, err
 	}
+	net = net.On(w.cfg.Device, w.deviceNote(jobID))
 	if err := w.jobSlot.acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -177,6 +178,16 @@ func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.DataLo
 	lj.computer.UseFeatureCache(w.cfg.FeatureCache, budget.Features)
 	lj.releaseBufferPool, done = floats.Keep(), true
 	return lj, nil
+}
+
+// deviceNote returns the function that reports why a network of a job has left the worker's device.
+func (w *Worker) deviceNote(jobID string) func(message string) {
+	return func(message string) {
+		w.cfg.Log.Warn("a network has left the GPU", zap.String("job", jobID), zap.String("reason", message))
+		if w.cfg.DeviceNote != nil {
+			w.cfg.DeviceNote(message)
+		}
+	}
 }
 
 // poolForJob returns a pool of threadCount compute threads for a job, and a

@@ -30,6 +30,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/keys"
+	"convoy/nn"
 	"convoy/ps/wire"
 	"convoy/worker/internal/stream"
 )
@@ -48,6 +49,10 @@ type Config struct {
 	// Threads is the number of compute threads, of which the worker uses at
 	// most one for each core. 0 means 1.
 	Threads int
+	// Device computes the networks in place of the CPU, unless it is nil. The workers of one process can share it.
+	Device nn.Device
+	// DeviceNote, if not nil, is told why a job's network has left Device for the CPU. The log says so too.
+	DeviceNote func(message string)
 	// CacheDir is the folder in which the worker caches the examples and shards of
 	// datasets. "" disables the disk cache.
 	CacheDir string

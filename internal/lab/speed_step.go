@@ -33,6 +33,7 @@ type StepOptions struct {
 	Time         time.Duration // for all measurements; each takes at least one step
 	Net          *nn.Net       // a job's network, which Model, Direct and Precision then only describe; or nil
 	LayerTimes   bool          // also time each operator, which takes Time again
+	Device       nn.Device     // computes the gradient in place of the CPU; or nil
 }
 
 // Check returns an error for the first invalid option, including the model's name.
@@ -41,6 +42,8 @@ func (o StepOptions) Check() error {
 		return err
 	}
 	switch {
+	case o.LayerTimes && o.Device != nil:
+		return errors.New("only layers on the CPU can be timed: leave out --layer-times or --device")
 	case o.Batch < 1 || o.Batch > maxBatch:
 		return errBatch(o.Batch)
 	case o.MicroBatches < 1 || o.MicroBatches > 1024 || o.MicroBatches&(o.MicroBatches-1) != 0:
@@ -71,7 +74,9 @@ type StepResult struct {
 	Batch          int     `json:"batch"`
 	MicroBatches   int     `json:"micro_batches"`
 	Threads        int     `json:"threads"`
-	Implementation string  `json:"implementation"`
+	Implementation string  `json:"implementation"`        // of the CPU's kernels
+	Device         string  `json:"device"`                // the name of the GPU that computed all measured steps, or cpu
+	DeviceNote     string  `json:"device_note,omitempty"` // why the CPU computed in place of StepOptions.Device
 	Precision      string  `json:"arithmetic"`            // fp32 or mixed
 	ImagesPerSec   float64 `json:"images_per_second"`     // median
 	Min            float64 `json:"min_images_per_second"` // images/s
@@ -110,11 +115,17 @@ func Step(ctx context.Context, o StepOptions) (StepResult, error) {
 func (o StepOptions) measure(ctx context.Context, net *nn.Net) (StepResult, error) {
 	pool := kernels.NewPool(threads.Usable(o.Threads)) // as in a worker
 	defer pool.Close()
+	var deviceNote string
+	net = net.On(o.Device, func(message string) { deviceNote = message })
 	s := newStepper(net, pool, o)
-	s.step() // all buffers grow
+	s.step() // all buffers grow, and a GPU compiles its kernels and runs its self-check
+	device := deviceName(net)
 	seconds, err := sample(ctx, o.Time, s.step)
 	if err != nil {
 		return StepResult{}, err
+	}
+	if deviceName(net) != device {
+		return StepResult{}, fmt.Errorf("the GPU failed during the measurement: %s", deviceNote)
 	}
 	if math.IsNaN(s.loss) || math.IsInf(s.loss, 0) {
 		return StepResult{}, errors.New("the loss is NaN: the kernels compute wrongly, or the learning rate of the measurement is too high")
@@ -123,11 +134,19 @@ func (o StepOptions) measure(ctx context.Context, net *nn.Net) (StepResult, erro
 	median := Median(seconds)
 	return StepResult{
 		Model: o.Model, Algorithm: algorithm(o.Direct), Batch: o.Batch, MicroBatches: o.MicroBatches, Threads: o.Threads,
-		Precision: cmp.Or(o.Precision, job.PrecisionFloat32), Implementation: kernels.Implementation(),
+		Precision: cmp.Or(o.Precision, job.PrecisionFloat32), Implementation: kernels.Implementation(), Device: device, DeviceNote: deviceNote,
 		ImagesPerSec: images / median, Min: images / seconds[len(seconds)-1], Max: images / seconds[0],
 		GFLOPS:  float64(stepFLOPs(net)) * images / median / 1e9,
 		Seconds: median, Loss: s.loss,
 	}, nil
+}
+
+// deviceName returns the name of the device on which a network computes at present.
+func deviceName(net *nn.Net) string {
+	if device := net.Device(); device != nil {
+		return device.Name()
+	}
+	return "cpu"
 }
 
 // network returns the network and the memory of its step, unless that does not fit.

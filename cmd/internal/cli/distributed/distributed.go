@@ -32,6 +32,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
+	"convoy/nn"
 	"convoy/train"
 )
 
@@ -40,8 +41,9 @@ type Options struct {
 	Task launcher.Task
 	Dir  string // the run's folder
 	Host string // the address to listen on; "" means all interfaces
-	// Workers, Threads and FeatureMemory are as in train.Options, for each task.
+	// Workers, Threads, Device and FeatureMemory are as in train.Options, for each task.
 	Workers, Threads int
+	Device           nn.Device
 	FeatureMemory    int64
 	// Say prints a line for the user.
 	Say func(string)

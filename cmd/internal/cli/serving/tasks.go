@@ -13,6 +13,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/cluster/compute"
@@ -25,6 +26,7 @@ import (
 type ownWorker struct {
 	on       bool
 	threads  int
+	device   device.Flag
 	features int64 // bytes
 }
 
@@ -33,6 +35,8 @@ func (w *ownWorker) flags(flags *pflag.FlagSet) {
 	flags.IntVar(&w.threads, "threads", 0, "with --worker, the number of compute threads (default: one for each core)")
 	help.Membership.Add(flags, "worker")
 	help.Performance.Add(flags, "threads")
+	w.device.Add(flags)
+	flags.Lookup(device.FlagName).Usage = "with --worker, the " + flags.Lookup(device.FlagName).Usage
 	cli.FeatureMemoryFlag(flags, &w.features)
 }
 
@@ -101,9 +105,10 @@ func (f Flags) inviteOnceReady(ctx context.Context, cl *client.Client, address s
 
 func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coordinator.Config, cl *client.Client) error {
 	id := cfg.ID + "-worker"
+	log := cfg.Log.With(zap.String("worker", id))
 	return train.RunLocalWorker(ctx, server, worker.Config{
-		ID: id, ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), ColocatedWorkerCount: 1,
+		ID: id, ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Device: w.device.OpenForWorker(log), ColocatedWorkerCount: 1,
 		CacheDir: cli.DefaultCache(), MaxCacheBytes: cli.DefaultCacheBytes, FeatureCache: compute.NewFeatureCache(w.features),
-		AllowedDatasetLocations: cfg.Places, TLSKeys: cfg.Keys, CoordinatorConns: cl.Connections, Log: cfg.Log.With(zap.String("worker", id)),
+		AllowedDatasetLocations: cfg.Places, TLSKeys: cfg.Keys, CoordinatorConns: cl.Connections, Log: log,
 	})
 }

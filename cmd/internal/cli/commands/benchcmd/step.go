@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/formats/jsonout"
@@ -24,6 +25,7 @@ func stepCommand() *cobra.Command {
 	o := lab.StepOptions{Precision: job.PrecisionFloat32}
 	var profile string
 	var file jobFile
+	var gpu device.Flag
 	c := &cobra.Command{
 		Use:   "step",
 		Short: "Measure a training step of a worker",
@@ -31,6 +33,9 @@ func stepCommand() *cobra.Command {
 forward and backward pass of each micro-batch, summing and hashing the
 gradients, the optimizer step, and hashing the state in the steps that need it.
 Images and labels are random. The result is the median of five measurements.
+
+With --device, the GPU computes the gradient, and the time includes the copies
+to and from it. Compiling its kernels and its self-check are not timed.
 
 ` + jobHelp + ` The job also gives batch size and micro-batches.
 All layers are trained, with plain SGD.
@@ -40,9 +45,12 @@ All layers are trained, with plain SGD.
   coordinator bench step --model lenet --batch 256 --threads 2 --seconds 10 -o json
   coordinator bench step --job examples/network.yaml --layer-times`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+		RunE: func(c *cobra.Command, _ []string) (err error) {
 			run.complete(c, &o)
 			if err := file.applyToStep(c, &o); err != nil {
+				return err
+			}
+			if o.Device, err = gpu.Open(); err != nil {
 				return err
 			}
 			if err := o.Check(); err != nil {
@@ -56,6 +64,9 @@ All layers are trained, with plain SGD.
 			if err = errors.Join(err, stop()); err != nil {
 				return err
 			}
+			if r.DeviceNote != "" {
+				cli.Note(c, r.DeviceNote)
+			}
 			if run.output == cli.JSON {
 				return jsonout.Line(c.OutOrStdout(), r)
 			}
@@ -64,13 +75,14 @@ All layers are trained, with plain SGD.
 	}
 	stepFlags(c, &o)
 	file.flags(c)
+	gpu.Add(c.Flags())
 	layerTimesFlag(c, &o.LayerTimes)
 	c.Flags().Var(cli.TrainingPrecision(&o.Precision), "precision", "arithmetic: fp32, or mixed for 16-bit integer products")
 	c.Flags().StringVar(&profile, "cpu-profile", "", "write a profile to this file, for go tool pprof")
 	outfile.Flag(c)
 	run.flags(c, 5)
 	help.Measurement.Add(c.Flags(), "micro-batches", "seconds", "algorithm", "cpu-profile")
-	help.Common(c, "model", "job", "layer-times", "batch", "threads", "precision", "output")
+	help.Common(c, "model", "job", "layer-times", "batch", "threads", "device", "precision", "output")
 	return c
 }
 
@@ -111,6 +123,7 @@ func printStep(w io.Writer, r lab.StepResult) error {
 	return layout.Pairs(w, [][]string{
 		{"model", r.Model},
 		{"batch", fmt.Sprintf("%d in %d micro-batches", r.Batch, r.MicroBatches)},
+		{"device", r.Device},
 		{"threads", fmt.Sprint(r.Threads)},
 		{"kernels", fmt.Sprintf("%s, algorithm %s, precision %s", r.Implementation, r.Algorithm, r.Precision)},
 		{"images/s", fmt.Sprintf("%.4g (%.4g to %.4g)", r.ImagesPerSec, r.Min, r.Max)},

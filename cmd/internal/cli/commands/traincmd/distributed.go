@@ -34,7 +34,7 @@ func (f *trainFlags) runTask(c *cobra.Command) error {
 		return task.Explain(err)
 	}
 	t := distributed.Options{
-		Task: task, Dir: cmp.Or(f.out, f.resume), Workers: o.Workers, Threads: o.Threads, FeatureMemory: max(o.FeatureMemory, 0), Say: f.monitor.say,
+		Task: task, Dir: cmp.Or(f.out, f.resume), Workers: o.Workers, Threads: o.Threads, Device: o.Device, FeatureMemory: max(o.FeatureMemory, 0), Say: f.monitor.say,
 	}
 	if t.Host, err = f.checkTask(); err != nil {
 		return task.Explain(err)

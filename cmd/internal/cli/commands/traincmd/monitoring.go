@@ -77,6 +77,9 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 		return nil, err
 	}
 	m.notes = cli.NewBriefing(c)
+	if o.Device != nil {
+		m.print("device %s\n", printable.Text(o.Device.Name()))
+	}
 	o.Events, o.Notices, o.Around = m.show, m.tell, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
 	withoutPage := func() {

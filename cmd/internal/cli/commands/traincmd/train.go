@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/follow"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
@@ -43,6 +44,7 @@ type trainFlags struct {
 	sweep            string
 	out, resume      string
 	workers, threads int
+	device           device.Flag
 	features         int64
 	output           cli.Output
 	distributed      bool
@@ -86,13 +88,15 @@ starts the same command on each node. All nodes must share the folder of --out.
 SIGTERM, SIGUSR1 and SIGUSR2 save the current step and stop the run. Repeat the
 command to continue it, on any number of nodes.
 
-Training is deterministic: the model does not depend on --workers, --threads or
-the number of machines. The command opens no port unless a flag asks for one.`,
+Training is deterministic: the model does not depend on --workers, --threads,
+--device or the number of machines. The command opens no port unless a flag asks
+for one.`,
 		Example: `  coordinator train
   coordinator train photos
   coordinator train photos --effort 2
   coordinator train photos --dry-run
   coordinator train photos --model resnet18 --pretrained
+  coordinator train photos --model resnet18 --device gpu
   coordinator train photos --weights timm/resnet50.a1_in1k
   coordinator train photos --share --plan-for 4
   srun coordinator train photos --distributed --out runs/a
@@ -108,6 +112,7 @@ the number of machines. The command opens no port unless a flag asks for one.`,
 	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file, by default with one worker per core")
 	c.Flags().IntVar(&f.workers, "workers", 1, "number of data-parallel workers in this process")
 	c.Flags().IntVar(&f.threads, "threads", 0, "threads per worker (default: the cores divided by the workers)")
+	f.device.Add(c.Flags())
 	cli.FeatureMemoryFlag(c.Flags(), &f.features)
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
@@ -181,7 +186,8 @@ func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
 	}
-	return o, nil
+	o.Device, err = f.device.Open()
+	return o, err
 }
 
 func (f *trainFlags) run(c *cobra.Command) error {

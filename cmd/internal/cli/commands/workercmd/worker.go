@@ -20,6 +20,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/cluster/bus"
@@ -31,6 +32,7 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/keys"
+	"convoy/nn"
 	"convoy/worker"
 )
 
@@ -49,6 +51,7 @@ type options struct {
 	cluster, id               string
 	machine                   string // no flag: the stable part of a generated id
 	threads, perMachine       int
+	device                    device.Flag
 	background                bool
 	cache                     string
 	cacheSize, memory         int64 // bytes
@@ -96,6 +99,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	cli.ClusterFlag(flags, &f.cluster)
 	flags.StringVar(&f.id, "id", "", "this worker's name, unique in the cluster; if its key came from a token, the key's name goes before it (default: the machine's name, the process id and four random letters)")
 	flags.IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	f.device.Add(flags)
 	flags.IntVar(&f.perMachine, "workers-per-machine", 1, "without --threads, use only this worker's share of the cores, among this many workers")
 	flags.BoolVar(&f.background, "background", false, "compute at the lowest CPU priority, so that other programs keep their speed")
 	flags.StringVar(&f.cache, "cache", cli.DefaultCache(), "folder in which to cache data sets; several workers can share it")
@@ -111,7 +115,7 @@ Every flag can be set by an environment variable: CONVOY_NATS sets --nats.`,
 	help.Addresses.Add(flags, "addr", "nats", "peer-listen", "peer-advertise")
 	help.Storage.Add(flags, "cache", "cache-size")
 	help.Performance.Add(flags, "workers-per-machine", "data-memory")
-	help.Common(c, "join", "token", "threads", "background", "cache")
+	help.Common(c, "join", "token", "threads", "device", "background", "cache")
 	return c
 }
 
@@ -143,6 +147,7 @@ func (f options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	gpu := f.device.OpenForWorker(log)
 	var member *joining.Membership
 	if f.join != "" {
 		if member, err = f.joinCluster(ctx, log); errors.Is(err, context.Canceled) {
@@ -154,11 +159,11 @@ func (f options) run(ctx context.Context) error {
 	if member != nil {
 		f.addr, f.cluster, f.security.Dir = strings.Join(member.Addresses(), ","), member.Cluster, member.Dir
 	}
-	err = f.connectAndWork(ctx, member, log)
+	err = f.connectAndWork(ctx, member, gpu, log)
 	if errors.Is(err, keys.ErrPlain) && f.security.Dir == "" && isOwnInsecureCluster(ctx, f.addr) {
 		log.Warn("this account runs the cluster without keys, so the worker uses none")
 		f.security = cli.WithoutKeys()
-		return f.connectAndWork(ctx, member, log)
+		return f.connectAndWork(ctx, member, gpu, log)
 	}
 	return err
 }
@@ -175,8 +180,8 @@ func isOwnInsecureCluster(ctx context.Context, addresses string) bool {
 	return err == nil && cl.Key() == nil
 }
 
-// connectAndWork runs the worker with its key and its probes, until ctx ends. member may be nil.
-func (f options) connectAndWork(ctx context.Context, member *joining.Membership, log *zap.Logger) error {
+// connectAndWork runs the worker with its key and its probes, until ctx ends. member and gpu may be nil.
+func (f options) connectAndWork(ctx context.Context, member *joining.Membership, gpu nn.Device, log *zap.Logger) error {
 	ring, err := f.openKey(member != nil)
 	if err != nil {
 		return err
@@ -205,7 +210,7 @@ func (f options) connectAndWork(ctx context.Context, member *joining.Membership,
 	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
-			ID: f.id, Machine: f.machine, HostIDs: host.Identifiers(), ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
+			ID: f.id, Machine: f.machine, HostIDs: host.Identifiers(), ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Device: gpu, CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
 			FeatureCache: compute.NewFeatureCache(f.features), AllowedDatasetLocations: f.places, AdvertiseAddress: f.peerAdvertise, TLSKeys: ring, CoordinatorConns: cl.Connections, Metrics: count, Log: log,
 		})
 	})

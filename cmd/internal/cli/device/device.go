@@ -1,0 +1,103 @@
+// Package device defines the flag --device, and opens the GPU that it names.
+//
+// The device belongs to a process, never to a job, because every device computes the same bits. Packages
+// below the command line take an nn.Device, so only this package and `doctor` link the OpenCL driver. A
+// program loads OpenCL only when Open is called for a GPU.
+package device
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/help"
+	"convoy/internal/system/failure"
+	"convoy/kernels/gpu/opencl"
+	"convoy/nn"
+)
+
+// FlagName is the name of the flag.
+const FlagName = "device"
+
+// CPU is the flag's default.
+const CPU = "cpu"
+
+// A Flag is the value of --device. The zero value means the CPU.
+type Flag struct{ gpu string }
+
+// Add adds the flag to a command's flags.
+func (f *Flag) Add(flags *pflag.FlagSet) {
+	flags.Var(f, FlagName, "device that computes the network, with the same results: cpu, gpu, or gpu:N as listed by the command doctor")
+	help.Performance.Add(flags, FlagName)
+}
+
+var (
+	gpuName = regexp.MustCompile(`^gpu(:(0|[1-9][0-9]{0,3}))?$`)
+	// foreignGPUName matches the names of one or several GPUs in PyTorch and similar libraries.
+	foreignGPUName = regexp.MustCompile(`^(cuda|xpu|hip|rocm|opencl|gpu)?:?[0-9,]*$`)
+)
+
+// Set implements pflag.Value.
+func (f *Flag) Set(name string) error {
+	switch name = strings.ToLower(name); {
+	case name == CPU:
+		f.gpu = ""
+	case gpuName.MatchString(name):
+		f.gpu = name
+	case name == "mps":
+		return errors.New("Apple's GPUs are not supported: use cpu")
+	case name != "" && foreignGPUName.MatchString(name) && strings.Contains(name, ","):
+		return errors.New("a process uses one GPU: give gpu or gpu:N, and start a worker for each further GPU")
+	case name != "" && foreignGPUName.MatchString(name):
+		return errors.New("want gpu for the GPU with the most memory, or gpu:N with a number from `coordinator doctor`, which can differ from CUDA's")
+	default:
+		return errors.New("want cpu, gpu, or gpu:N with a number from `coordinator doctor`")
+	}
+	return nil
+}
+
+// String implements pflag.Value.
+func (f *Flag) String() string { return cmp.Or(f.gpu, CPU) }
+
+// Type implements pflag.Value.
+func (f *Flag) Type() string { return "string" }
+
+// Open returns the device, which is nil for the CPU. Call it once in a process.
+func (f *Flag) Open() (nn.Device, error) {
+	if f.gpu == "" {
+		return nil, nil
+	}
+	device, err := f.openGPU()
+	if err != nil {
+		return nil, failure.Usagef("--%s %s: %w; without the flag, the CPU computes the same results", FlagName, f.gpu, err)
+	}
+	return device, nil
+}
+
+// OpenForWorker is like Open, but never fails: if the GPU cannot be used, it logs why, and the worker
+// computes on the CPU. So one configuration serves machines with and without a GPU.
+func (f *Flag) OpenForWorker(log *zap.Logger) nn.Device {
+	if f.gpu == "" {
+		return nil
+	}
+	device, err := f.openGPU()
+	if err != nil {
+		log.Warn("the GPU cannot be used, so the worker computes on the CPU", zap.String("device", f.gpu), zap.Error(err))
+		return nil
+	}
+	log.Info("the worker computes on a GPU", zap.String("device", device.Name()))
+	return device
+}
+
+func (f *Flag) openGPU() (nn.Device, error) {
+	driver, err := opencl.Open(f.gpu, cli.UserCache("kernels"))
+	if err != nil {
+		return nil, err
+	}
+	return nn.NewGPU(driver), nil
+}
