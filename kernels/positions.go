@@ -54,7 +54,7 @@ func (e *Positions) Pack(class, embedding []float32) {
 	e.resizedPositionEmbeddings, e.interpolationAccumulators = floats.GrownAligned(e.resizedPositionEmbeddings, e.numTokens()*e.channels), floats.Grown(e.interpolationAccumulators, e.channels)
 	for t := range e.numTokens() {
 		clear(e.interpolationAccumulators)
-		e.forEachInterpolationTap(t, func(position int, weight float64) {
+		e.ForEachInterpolationTap(t, func(position int, weight float64) {
 			for i, v := range tensor.NthSlice(embedding, position, e.channels) {
 				e.interpolationAccumulators[i] += float64(weight * float64(v))
 			}
@@ -68,9 +68,12 @@ func (e *Positions) Pack(class, embedding []float32) {
 	}
 }
 
-// forEachInterpolationTap calls f with each row of the learned position embedding that contributes to a
+// Packed returns the result of the last Pack, [token][c]. It is valid until the next Pack.
+func (e *Positions) Packed() []float32 { return e.resizedPositionEmbeddings }
+
+// ForEachInterpolationTap calls f with each row of the learned position embedding that contributes to a
 // token, and with the row's interpolation weight.
-func (e *Positions) forEachInterpolationTap(token int, f func(position int, weight float64)) {
+func (e *Positions) ForEachInterpolationTap(token int, f func(position int, weight float64)) {
 	if token == 0 {
 		f(0, 1)
 		return
@@ -130,6 +133,14 @@ func (j *positionEmbeddingJob) Do(th *threads.Thread, task int) {
 	elementwise.AddMaps(th.Alone(), patches, j.channels, j.x.FromPixel(task*patches), y.FromPixel(1))
 }
 
+// BackwardData copies the gradient gx of n examples' patches from the gradient gy of their tokens.
+func (e *Positions) BackwardData(p *Pool, n int, gy, gx Maps) {
+	patches := e.patchRows * e.patchColumns
+	for i := range n {
+		CopyMaps(p, patches, e.channels, gy.Window((i*e.numTokens()+1)*gy.Pitch), gx.Window(i*patches*gx.Pitch))
+	}
+}
+
 // Backward returns the gradient of the position embedding, given the gradient gy of the tokens. The first
 // row is also the gradient of the class token. The sums of a micro-batch are in float64, and the
 // micro-batches are added in the fixed tree of tree.Sum. The result is valid until the next call.
@@ -145,7 +156,7 @@ func (e *Positions) Backward(cuts []int, gy Maps) []float32 {
 					e.interpolationAccumulators[i] += float64(g)
 				}
 			}
-			e.forEachInterpolationTap(t, func(position int, weight float64) {
+			e.ForEachInterpolationTap(t, func(position int, weight float64) {
 				sums := tensor.NthSlice(total, position, e.channels)
 				for i, g := range e.interpolationAccumulators {
 					sums[i] += float64(weight * g)

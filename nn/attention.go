@@ -62,7 +62,7 @@ func (l dotProductAttention) typeName() string { return l.parentLayer.typeName()
 
 func (l dotProductAttention) buildOp(_ *opBuilder, in Shape) (operator, error) {
 	in.C /= 3
-	return &attentionOp{in, kernels.NewAttention(in.numPixels(), l.parentLayer.Heads, in.C/l.parentLayer.Heads)}, nil
+	return &attentionOp{in, l.parentLayer.Heads, kernels.NewAttention(in.numPixels(), l.parentLayer.Heads, in.C/l.parentLayer.Heads)}, nil
 }
 
 // attentionOp is the operator of multi-head scaled dot-product attention. Each
@@ -70,6 +70,7 @@ func (l dotProductAttention) buildOp(_ *opBuilder, in Shape) (operator, error) {
 // input's channels.
 type attentionOp struct {
 	shape      Shape
+	heads      int
 	kernelPlan *kernels.Attention
 }
 

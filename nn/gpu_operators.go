@@ -76,6 +76,12 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		}
 
 		// gpu_transformer.go
+	case *layerNormOp:
+		return g.newLayerNormOp(op)
+	case *positionEmbeddingOp:
+		return g.newPositionEmbeddingOp(op)
+	case *classAndMeanTokenOp:
+		return gpuClassAndMeanTokenOp{op, g.stream}
 	}
 	return nil
 }

@@ -28,8 +28,9 @@ func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 	if !(l.Epsilon >= 0) {
 		return nil, fmt.Errorf("an epsilon of %v: want one above 0", l.Epsilon)
 	}
+	epsilon := cmp.Or(l.Epsilon, defaultNormEpsilon)
 	return &layerNormOp{
-		shape: in, kernelPlan: kernels.NewLayerNormalisation(in.C, cmp.Or(l.Epsilon, defaultNormEpsilon)),
+		shape: in, epsilon: epsilon, kernelPlan: kernels.NewLayerNormalisation(in.C, epsilon),
 		scale: b.addParamTensor("weight", gradient.Scale, initializer{constantOrSpread: 1}, in.C),
 		shift: b.addParamTensor("bias", gradient.Bias, initializer{}, in.C),
 	}, nil
@@ -39,6 +40,7 @@ func (l LayerNorm) buildOp(b *opBuilder, in Shape) (operator, error) {
 // channels, and then applies a learned scale and shift.
 type layerNormOp struct {
 	shape        Shape
+	epsilon      float32
 	kernelPlan   *kernels.LayerNormalisation
 	scale, shift paramRange
 }

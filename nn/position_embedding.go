@@ -39,7 +39,7 @@ func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
 	}
 	random := initializer{distribution: distNormal, constantOrSpread: 0.02}
 	return &positionEmbeddingOp{
-		patchGrid: in, kernelPlan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
+		patchGrid: in, learnedGridSide: l.Side, kernelPlan: kernels.NewPositions(in.C, in.H, in.W, l.Side),
 		classToken:         b.addParamTensor("cls_token", gradient.Bias, random, 1, 1, in.C),
 		positionEmbeddings: b.addParamTensor("position_embeddings", gradient.Bias, random, 1, 1+l.Side*l.Side, in.C),
 	}, nil
@@ -50,6 +50,7 @@ func (l PositionEmbedding) buildOp(b *opBuilder, in Shape) (operator, error) {
 // position embeddings.
 type positionEmbeddingOp struct {
 	patchGrid                      Shape
+	learnedGridSide                int
 	kernelPlan                     *kernels.Positions
 	classToken, positionEmbeddings paramRange
 }
@@ -80,11 +81,7 @@ func (e *positionEmbeddingOp) backward(r *runContext, _, _, gy, gx kernels.Maps,
 		copy(r.paramGrad(e.classToken), sums)
 		copy(r.paramGrad(e.positionEmbeddings), sums)
 	}
-	for i, patches := 0, e.patchGrid.numPixels(); i < r.numExamples && gx.V != nil; i++ {
-		kernels.CopyMaps(r.pool, patches, e.patchGrid.C, mapsStartingAtPixel(gy, i*(1+patches)+1), mapsStartingAtPixel(gx, i*patches))
+	if gx.V != nil {
+		e.kernelPlan.BackwardData(r.pool, r.numExamples, gy, gx)
 	}
 }
-
-// mapsStartingAtPixel returns a view of the NHWC feature maps m that begins at the
-// given pixel. Pixels are counted across all examples.
-func mapsStartingAtPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }

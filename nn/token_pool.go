@@ -50,3 +50,7 @@ func (t *classAndMeanTokenOp) backward(r *runContext, _, _, gy, gx kernels.Maps,
 		kernels.AvgPoolBackward(r.pool, t.patchMeanGeometry, 1, features.Window(t.inShape.C), mapsStartingAtPixel(tokens, 1), false)
 	}
 }
+
+// mapsStartingAtPixel returns a view of the NHWC feature maps m that begins at the
+// given pixel. Pixels are counted across all examples.
+func mapsStartingAtPixel(m kernels.Maps, pixel int) kernels.Maps { return m.Window(pixel * m.Pitch) }

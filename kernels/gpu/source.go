@@ -39,6 +39,8 @@ func programSource(file string) string {
 // CPU's kernels, so that no coefficient is written twice.
 func sourceText(name string) string {
 	switch name {
+	case "layernorm constants":
+		return macros(layerNormConstants())
 	case "pooling constants":
 		return macros(poolingConstants())
 	case "winograd constants":

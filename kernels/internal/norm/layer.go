@@ -46,8 +46,13 @@ func NewLayerNormalisation(numChannels int, epsilon float32) *LayerNormalisation
 	if numChannels < 1 {
 		panic(fmt.Sprintf("kernels: layer normalisation of %d channels", numChannels))
 	}
-	width := tensor.RoundUp16(numChannels)
-	return &LayerNormalisation{numChannels: numChannels, paddedChannels: width, epsilon: epsilon, pixelsPerBlock: min(max(4*threads.TaskFloats/width, split.MaxKBlockSize/16), split.MaxKBlockSize)}
+	return &LayerNormalisation{numChannels: numChannels, paddedChannels: tensor.RoundUp16(numChannels), epsilon: epsilon, pixelsPerBlock: LayerNormPixelsPerBlock(numChannels)}
+}
+
+// LayerNormPixelsPerBlock returns how many consecutive pixels of a micro-batch share the float32 partial sums
+// of the gradients of scale and shift. Changing it changes the results' bits.
+func LayerNormPixelsPerBlock(numChannels int) int {
+	return min(max(4*threads.TaskFloats/tensor.RoundUp16(numChannels), split.MaxKBlockSize/16), split.MaxKBlockSize)
 }
 
 func (n *LayerNormalisation) MemoryBytes(pixels int, cuts []int) int {
