@@ -91,14 +91,19 @@ func (d *dropoutOp) memoryBytes(microBatchOffsets []int) (packedBytes, activatio
 func (d *dropoutOp) forward(r *runContext, x, y kernels.Maps) {
 	switch {
 	case r.training:
-		d.keepMask = floats.Grown(d.keepMask, r.numExamples*d.shape.Len())
-		d.activeRun = r
-		r.pool.Run(r.numExamples, d.drawMaskTask)
-		d.activeRun = nil
+		d.drawMasks(r)
 		kernels.Dropout(r.pool, d.rate, d.keepMask, x.V, y.V)
 	case !startAtSameAddress(x, y):
 		kernels.CopyMaps(r.pool, r.numExamples*d.shape.numPixels(), d.shape.C, x, y)
 	}
+}
+
+// drawMasks draws the dropout masks of all examples into d.keepMask.
+func (d *dropoutOp) drawMasks(r *runContext) {
+	d.keepMask = floats.Grown(d.keepMask, r.numExamples*d.shape.Len())
+	d.activeRun = r
+	r.pool.Run(r.numExamples, d.drawMaskTask)
+	d.activeRun = nil
 }
 
 // drawMask draws the dropout mask of one example, from a random stream that

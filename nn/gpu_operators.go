@@ -61,7 +61,13 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 
 		// gpu_norm.go
 
-		// gpu_elementwise.go
+	// gpu_elementwise.go
+	case *activationOp:
+		return gpuActivationOp{op, g}
+	case *constantScaleOp:
+		return newGPUConstantScaleOp(g, op)
+	case *dropoutOp:
+		return &gpuDropoutOp{dropoutOp: op, g: g}
 
 		// gpu_pool.go
 	case *maxPoolOp:

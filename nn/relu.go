@@ -14,14 +14,15 @@ func (ReLU) fusedActivation() kernels.FusedActivation {
 var reluSchema = newLayerSchema(ReLU{}, Shape{2, 3, 4}, "ReLU activation: max(x, 0).")
 
 func (ReLU) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &activationOp{in, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
+	return &activationOp{in, kernels.ReLU, backwardNeedsOutputSigns, kernels.ReLUForward, kernels.ReLUBackward}, nil
 }
 
 // activationOp applies an element-wise activation whose derivative can be
 // computed from its output, such as ReLU, sigmoid or tanh. So the operator can
 // run in place.
 type activationOp struct {
-	shape Shape
+	shape    Shape
+	function kernels.Activation
 	// outputNeededByBackward says whether the activation's derivative needs the output's
 	// values or only their signs.
 	outputNeededByBackward backwardOutputNeed

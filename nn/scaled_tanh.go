@@ -13,5 +13,5 @@ func (ScaledTanh) typeName() string { return "scaled_tanh" }
 var scaledTanhSchema = newLayerSchema(ScaledTanh{}, Shape{2, 3, 4}, "LeNet-5's activation: 1.7159·tanh(2x/3).")
 
 func (ScaledTanh) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &activationOp{in, backwardNeedsOutputValues, kernels.ScaledTanhForward, kernels.ScaledTanhBackward}, nil
+	return &activationOp{in, kernels.ScaledTanh, backwardNeedsOutputValues, kernels.ScaledTanhForward, kernels.ScaledTanhBackward}, nil
 }

@@ -11,5 +11,5 @@ func (Sigmoid) typeName() string { return "sigmoid" }
 var sigmoidSchema = newLayerSchema(Sigmoid{}, Shape{2, 3, 4}, "Sigmoid activation: 1 ÷ (1 + exp(−x)).")
 
 func (Sigmoid) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &activationOp{in, backwardNeedsOutputValues, kernels.SigmoidForward, kernels.SigmoidBackward}, nil
+	return &activationOp{in, kernels.Sigmoid, backwardNeedsOutputValues, kernels.SigmoidForward, kernels.SigmoidBackward}, nil
 }

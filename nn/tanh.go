@@ -11,5 +11,5 @@ func (Tanh) typeName() string { return "tanh" }
 var tanhSchema = newLayerSchema(Tanh{}, Shape{2, 3, 4}, "Hyperbolic tangent.")
 
 func (Tanh) buildOp(_ *opBuilder, in Shape) (operator, error) {
-	return &activationOp{in, backwardNeedsOutputValues, kernels.TanhForward, kernels.TanhBackward}, nil
+	return &activationOp{in, kernels.Tanh, backwardNeedsOutputValues, kernels.TanhForward, kernels.TanhBackward}, nil
 }

@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/norm"
 )
 
 //go:embed *.cl
@@ -43,6 +46,10 @@ func sourceText(name string) string {
 		return macros(layerNormConstants())
 	case "pooling constants":
 		return macros(poolingConstants())
+	case "activation constants":
+		return macros(elementwise.ActivationConstants()) + macros(norm.ActivationConstants())
+	case "column constants":
+		return macros(columnConstants())
 	case "winograd constants":
 		return macros(winogradConstants())
 	}

@@ -136,3 +136,18 @@ func ExpAsPowerOfTwoAndExpm1(x float32) (scale, p float32) {
 	p = isa.FMA(float32(r*r), p, r)
 	return math.Float32frombits(math.Float32bits(shifted) << 23), p
 }
+
+// ActivationConstants returns the constants of this file by the names of their macros in the GPU's kernels.
+func ActivationConstants() map[string]any {
+	return map[string]any{
+		"ACTIVATION_RELU": ReLU, "ACTIVATION_SIGMOID": Sigmoid, "ACTIVATION_TANH": Tanh, "ACTIVATION_SCALED_TANH": ScaledTanh,
+		"SIGMOID_EXP_MIN_ARG": float32(sigmoidExpMinArg), "SIGMOID_EXP_MAX_ARG": float32(sigmoidExpMaxArg),
+		"TANH_MIN_ARG":          float32(tanhMinArg),
+		"SCALED_TANH_AMPLITUDE": float32(scaledTanhAmplitude), "SCALED_TANH_INPUT_SCALE": float32(scaledTanhInputScale),
+		"SCALED_TANH_DERIVATIVE_SCALE": float32(scaledTanhDerivativeScale),
+		"EXP_LOG2E":                    float32(log2e), "EXP_LN2_HIGH": float32(ln2High), "EXP_LN2_LOW": float32(ln2Low),
+		"EXP_ROUNDING_BIAS": float32(expRoundingBias),
+		"EXP_COEFF2":        float32(expCoeff2), "EXP_COEFF3": float32(expCoeff3), "EXP_COEFF4": float32(expCoeff4),
+		"EXP_COEFF5": float32(expCoeff5), "EXP_COEFF6": float32(expCoeff6),
+	}
+}

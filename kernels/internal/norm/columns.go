@@ -245,6 +245,14 @@ func newMultiPixelRowLayout(channels int) multiPixelRowLayout {
 	return f
 }
 
+// ReductionOrder returns the order of the per-channel sums over feature maps with the given number of
+// channels. A sum is cut into blocks of rowsPerBlock rows, and a row has pixelsPerRow adjacent pixels. Each
+// position in a row has its own float32 sum in each block.
+func ReductionOrder(channels int) (pixelsPerRow, rowsPerBlock int) {
+	layout := newMultiPixelRowLayout(channels)
+	return layout.pixelsPerRow, layout.pixelsPerBlock / layout.pixelsPerRow
+}
+
 func (layout multiPixelRowLayout) floatsPerRow() int { return layout.numChannels * layout.pixelsPerRow }
 
 // numPixelBlocks returns how many blocks of pixelsPerBlock pixels are needed to
@@ -469,9 +477,9 @@ func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
 		return gate, gate * (1 - gate)
 	case HardSigmoid, HardSwish:
 		if u > -3 && u < 3 {
-			derivative = 1.0 / 6
+			derivative = hardSigmoidSlope
 		}
-		return float32(Activation{Kind: ReLU6}.apply(u+3) * (1.0 / 6)), derivative
+		return float32(Activation{Kind: ReLU6}.apply(u+3) * hardSigmoidSlope), derivative
 	case GELUTanh:
 		square := float32(u * u)
 		gate = elementwise.SigmoidForward(float32(u*isa.FMA(geluTanhCubicCoefficient, square, geluTanhLinearCoefficient)), 0)
@@ -480,11 +488,27 @@ func (a Activation) gateAndDerivative(u float32) (gate, derivative float32) {
 	return NormalCDFAndDensity(u)
 }
 
+const hardSigmoidSlope = 1.0 / 6
+
 // These are the constants of GELU's tanh approximation, which is computed as
 // u·sigmoid(linear·u + cubic·u³).
 const (
 	geluTanhLinearCoefficient = 2 * math.Sqrt2 / math.SqrtPi
 	geluTanhCubicCoefficient  = 0.044715 * geluTanhLinearCoefficient
+)
+
+// These are the constants of NormalCDFAndDensity. The tail of the distribution is its density times a
+// polynomial in 1/(1 + normalTailScale·|u|), with the coefficients normalTailCoeff1 to normalTailCoeff5.
+const (
+	normalDensityMinExponent = -40
+	normalDensityAtZero      = 1 / (math.Sqrt2 * math.SqrtPi)
+
+	normalTailScale  = 0.2316419
+	normalTailCoeff1 = 0.319381530
+	normalTailCoeff2 = -0.356563782
+	normalTailCoeff3 = 1.781477937
+	normalTailCoeff4 = -1.821255978
+	normalTailCoeff5 = 1.330274429
 )
 
 // NormalCDFAndDensity returns the cumulative distribution function and the density of the
@@ -493,13 +517,13 @@ const (
 // 7.5e-8. Beyond ±8.9 it returns a density of 0, so that no subnormal numbers
 // slow down later layers.
 func NormalCDFAndDensity(u float32) (distribution, density float32) {
-	if exponent := float32(float32(u*u) * -0.5); exponent > -40 {
+	if exponent := float32(float32(u*u) * -0.5); exponent > normalDensityMinExponent {
 		scale, p := elementwise.ExpAsPowerOfTwoAndExpm1(exponent)
-		density = isa.FMA(p, scale, scale) * (1 / (math.Sqrt2 * math.SqrtPi))
+		density = isa.FMA(p, scale, scale) * normalDensityAtZero
 	}
-	t := 1 / isa.FMA(elementwise.Abs(u), 0.2316419, 1)
-	p := float32(1.330274429)
-	for _, b := range [...]float32{-1.821255978, 1.781477937, -0.356563782, 0.319381530} {
+	t := 1 / isa.FMA(elementwise.Abs(u), normalTailScale, 1)
+	p := float32(normalTailCoeff5)
+	for _, b := range [...]float32{normalTailCoeff4, normalTailCoeff3, normalTailCoeff2, normalTailCoeff1} {
 		p = isa.FMA(p, t, b)
 	}
 	tail := float32(float32(p*t) * density)
@@ -507,4 +531,20 @@ func NormalCDFAndDensity(u float32) (distribution, density float32) {
 		return 1 - tail, density
 	}
 	return tail, density
+}
+
+// ActivationConstants returns the constants of the fused activations by the names of their macros in the
+// GPU's kernels.
+func ActivationConstants() map[string]any {
+	return map[string]any{
+		"FUSED_IDENTITY": Identity, "FUSED_RELU": ReLU, "FUSED_RELU6": ReLU6, "FUSED_LEAKY": LeakyReLU, "FUSED_SILU": SiLU,
+		"FUSED_GELU": GELU, "FUSED_GELU_TANH": GELUTanh, "FUSED_HARD_SIGMOID": HardSigmoid, "FUSED_HARD_SWISH": HardSwish,
+		"HARD_SIGMOID_SLOPE": float32(hardSigmoidSlope),
+		"GELU_TANH_LINEAR":   float32(geluTanhLinearCoefficient), "GELU_TANH_CUBIC": float32(geluTanhCubicCoefficient),
+		"GELU_TANH_CUBIC_TIMES_3":     float32(3 * geluTanhCubicCoefficient),
+		"NORMAL_DENSITY_MIN_EXPONENT": float32(normalDensityMinExponent), "NORMAL_DENSITY_AT_ZERO": float32(normalDensityAtZero),
+		"NORMAL_TAIL_SCALE": float32(normalTailScale), "NORMAL_TAIL_COEFF1": float32(normalTailCoeff1),
+		"NORMAL_TAIL_COEFF2": float32(normalTailCoeff2), "NORMAL_TAIL_COEFF3": float32(normalTailCoeff3),
+		"NORMAL_TAIL_COEFF4": float32(normalTailCoeff4), "NORMAL_TAIL_COEFF5": float32(normalTailCoeff5),
+	}
 }

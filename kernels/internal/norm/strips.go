@@ -226,8 +226,8 @@ func (n *Normalisation) InputMomentsSink(cuts []int, x tensor.Maps) strips.ConvO
 	}
 	n.beginReduction(n.momentsPass(x))
 	n.meanSamplePixels = n.meanSamplePixels[:0]
-	for i := range n.statsByMicroBatchOrExample {
-		samples := n.statsByMicroBatchOrExample[i].meanSamplePixels()
+	for _, span := range n.microBatchOrExampleSpans {
+		samples := MeanSamplePixels(span.firstPixel, span.endPixel)
 		n.meanSamplePixels = append(n.meanSamplePixels, samples[:]...)
 	}
 	return strips.ConvOutput{Maps: x, MeanSamplePixels: n.meanSamplePixels, Listener: (*convOutputMomentsListener)(n)}

@@ -124,12 +124,12 @@ func (u *microBatchOrExampleStats) setEstimatedMeans() {
 	u.plan.repeatCoeffsForEachRowPixel(u.coefficients, coeffPlaneMean, coeffPlaneMean)
 }
 
-// meanSamplePixels returns the indices of the four pixels from which each
-// channel's mean is estimated before the reduction pass. The positions avoid
-// the corners of images, whose values are the least typical.
-func (u *microBatchOrExampleStats) meanSamplePixels() (pixels [4]int) {
+// MeanSamplePixels returns the indices of the four pixels of [first, end) from
+// which each channel's mean is estimated before the reduction pass. The
+// positions avoid the corners of images, whose values are the least typical.
+func MeanSamplePixels(first, end int) (pixels [4]int) {
 	for i, percent := range [...]int{17, 41, 59, 83} {
-		pixels[i] = u.firstPixel + (u.endPixel-u.firstPixel)*percent/101
+		pixels[i] = first + (end-first)*percent/101
 	}
 	return pixels
 }
@@ -137,7 +137,7 @@ func (u *microBatchOrExampleStats) meanSamplePixels() (pixels [4]int) {
 // averageSamplePixels writes the average of the unit's four sample pixels to mean,
 // for the first len(mean) channels of x.
 func (u *microBatchOrExampleStats) averageSamplePixels(x tensor.Maps, mean []float32) {
-	samples := u.meanSamplePixels()
+	samples := MeanSamplePixels(u.firstPixel, u.endPixel)
 	pixel := func(i int) []float32 { return x.FromPixel(samples[i]).V[:len(mean)] }
 	a, b, c, d := pixel(0), pixel(1), pixel(2), pixel(3)
 	for i := range mean {
