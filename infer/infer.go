@@ -38,6 +38,10 @@ import (
 type Options struct {
 	// Threads is the number of cores that all calls share. The default is runtime.GOMAXPROCS.
 	Threads int
+	// Device, if not nil, is a GPU that computes the network, with the same scores. The cores still prepare the
+	// images. If the network cannot run there, the cores compute it, and DeviceNote is told why, unless it is nil.
+	Device     nn.Device
+	DeviceNote func(message string)
 	// MaxPixels rejects larger images before they are decoded. The default and maximum is 2²⁷.
 	// Decoding takes up to 10 bytes a pixel, or about 30 with more than 8 bits a channel.
 	MaxPixels int
@@ -185,6 +189,10 @@ func New(file modelfile.Model, o Options) (_ *Model, err error) {
 	if file, err = file.InPrecision(o.Precision); err != nil {
 		return nil, err
 	}
+	if o.DeviceNote == nil {
+		o.DeviceNote = func(string) {}
+	}
+	file.Net = file.Net.On(o.Device, o.DeviceNote)
 	in := file.Net.Input()
 	if err := file.Card.Fits(in.C, in.H, in.W, file.Net.Classes()); err != nil {
 		return nil, err

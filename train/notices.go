@@ -47,6 +47,13 @@ func (s *session) noteDevice(message string) {
 	}
 }
 
+// deviceNotesSoFar returns the messages of noteDevice.
+func (s *session) deviceNotesSoFar() []string {
+	s.emitting.Lock()
+	defer s.emitting.Unlock()
+	return slices.Clone(s.deviceNotes)
+}
+
 // keepNotices writes all that was told into the folder, the gravest first.
 func (s *session) keepNotices() error {
 	return runs.WriteJSONFile(filepath.Join(s.Dir, rundir.Notes), s.told.Sorted())

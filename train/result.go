@@ -33,6 +33,8 @@ type (
 	// probability above which each class is predicted. With data.folds it has a [CrossValidation], and
 	// TestAccuracy and TestLoss are NaN if the set has no test split.
 	//
+	// DeviceNotes says why networks were computed on the CPU instead of Options.Device.
+	//
 	// A regression has no accuracy, so those fields are NaN or nil. Its TestMetrics have job.MetricMAE,
 	// job.MetricRMSE and job.MetricR2, as means over the targets. TestBaselines has the same metrics for the
 	// best constant guess, and TestTargets has a [Target] for each of the first eight targets.
@@ -80,7 +82,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 	res := Summary{
 		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about, Images: runs.AccountOf(s), ModelChoice: runs.ModelChoiceIn(s),
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
-		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(),
+		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(), DeviceNotes: r.deviceNotesSoFar(),
 		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),

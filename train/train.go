@@ -125,7 +125,7 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	s.loop.body = EpochBodyOf(ctx)
 	s.source = prepare.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
-		Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
+		Device: o.Device, DeviceNote: s.noteDevice, Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage core.Stage, done, total int64) {
 			if stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})

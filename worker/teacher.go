@@ -28,7 +28,7 @@ func (w *Worker) fetchTeacher(ctx, lifetime context.Context, lj *loadedJob, mete
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}
-	return lj.computer.LoadTeacher(blob)
+	return lj.computer.LoadTeacher(blob, w.cfg.Device, w.deviceNote(lj.job.ID))
 }
 
 // reportOutOfDistributionCount tells the leader how many unlabelled examples are excluded from training on

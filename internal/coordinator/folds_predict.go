@@ -89,7 +89,7 @@ func (s *crossValidationService) predictHeldOut(ctx context.Context, e *heldOutP
 	if err != nil {
 		return nil, err
 	}
-	heads, err := crossval.NewHeads(ctx, r, set, weights, crossval.FeatureCache{Fetch: s.cachedFeatureFetcher(e.jobID, m.Digest())}, pool)
+	heads, err := crossval.NewHeads(ctx, r, set, weights, crossval.FeatureCache{Fetch: s.cachedFeatureFetcher(e.jobID, m.Digest())}, pool, nil, nil)
 	if err != nil {
 		return nil, err
 	}

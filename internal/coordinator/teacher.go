@@ -22,7 +22,7 @@ func (s *jobService) commitTeacherModel(ctx context.Context, r job.Recipe, datas
 	if err != nil {
 		return err
 	}
-	if _, err := compute.OpenTeacher(blob, r.Teacher.Loaded, dataset); err != nil {
+	if _, err := compute.OpenTeacher(blob, r.Teacher.Loaded, dataset, nil, nil); err != nil {
 		return invalidArgument(err)
 	}
 	return nil

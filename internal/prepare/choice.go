@@ -75,7 +75,7 @@ func offerNoDownload(typed job.File, err error) error {
 func (o Opener) newChooser() *auto.Chooser {
 	o.Notify = nil // the notices of a trial do not concern the job
 	return &auto.Chooser{
-		Threads: cmp.Or(o.Threads, threads.Cores()), FeatureCache: o.FeatureCache, Progress: o.progress(),
+		Threads: cmp.Or(o.Threads, threads.Cores()), Device: o.Device, DeviceNote: o.DeviceNote, FeatureCache: o.FeatureCache, Progress: o.progress(),
 		Prepare: func(ctx context.Context, f job.File, sample *data.Set) (auto.Prepared, error) {
 			j, err := o.ForVisitor(ctx, f, sample)
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/job"
+	"convoy/nn"
 )
 
 // Opener opens data sets and weights. The zero value is silent and reads only this machine's files.
@@ -21,10 +22,12 @@ type Opener struct {
 	Scratch string
 	// PhotoCache is as in data.Options.
 	PhotoCache string
-	// FeatureCache and Threads serve the trials of the model auto, and are as in auto.Chooser. By default
-	// those use all cores.
+	// FeatureCache, Threads, Device and DeviceNote serve the trials of the model auto, and are as in auto.Chooser.
+	// By default those use all cores.
 	FeatureCache string
 	Threads      int
+	Device       nn.Device
+	DeviceNote   func(message string)
 	// DirSetting tells users how to name a data set's folder. The default is the job file's key.
 	DirSetting string
 	// Notify receives the notices of all weights about data, weights and settings. A preparation tells each once.

@@ -81,7 +81,8 @@ type Result struct {
 	Recipe              json.RawMessage   `json:"recipe"`
 	RecipeHash          string            `json:"recipe_hash"`
 	Workers             int               `json:"worker_count"`
-	WorkersUsed         map[string]uint64 `json:"workers_used"` // accepted partials by worker
+	WorkersUsed         map[string]uint64 `json:"workers_used"`           // accepted partials by worker
+	DeviceNotes         []string          `json:"device_notes,omitempty"` // why networks were computed on the CPU instead of the requested GPU
 	Epochs              uint32            `json:"epochs"`
 	Steps               uint64            `json:"training_steps"` // of training
 	ImagesPerSecond     float64           `json:"images_per_second"`

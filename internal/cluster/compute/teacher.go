@@ -77,8 +77,8 @@ func UnpackTeacherBlob(blob *core.Blob, loaded job.LoadedTeacher) (*modelfile.Mo
 }
 
 // OpenTeacher loads the teacher network from a blob that [PackTeacherBlob] has created, and maps
-// its outputs to the classes of the dataset with the given manifest.
-func OpenTeacher(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest) (*Teacher, error) {
+// its outputs to the classes of the dataset with the given manifest. device and note are those of nn.Net.On.
+func OpenTeacher(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manifest, device nn.Device, note func(message string)) (*Teacher, error) {
 	m, err := UnpackTeacherBlob(blob, loaded)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func OpenTeacher(blob *core.Blob, loaded job.LoadedTeacher, manifest core.Manife
 	if t.preprocessing, err = preprocess.ForFiles(m.Card.Input, preprocess.Options{}); err != nil {
 		return nil, fmt.Errorf("the teacher: %w", err)
 	}
-	t.net = nn.NewOnePass(m.Net, m.Params, nn.Views(m.Card.Input.Views))
+	t.net = nn.NewOnePass(m.Net.On(device, func(message string) { note("the teacher: " + message) }), m.Params, nn.Views(m.Card.Input.Views))
 	if c := m.Card.Calibration; c.Summary != nil {
 		if err := c.Fits(t.net.FeatureLen()); err != nil {
 			return nil, fmt.Errorf("the teacher: %w", err)

@@ -24,10 +24,10 @@ type teacherRunner struct {
 }
 
 // LoadTeacher loads the teacher network for knowledge distillation from blob, which holds the teacher's model
-// file. If the job has a teacher, call LoadTeacher before the first Schedule.
-func (c *Computer) LoadTeacher(blob *core.Blob) error {
+// file. If the job has a teacher, call LoadTeacher before the first Schedule. device and note are those of nn.Net.On.
+func (c *Computer) LoadTeacher(blob *core.Blob, device nn.Device, note func(message string)) error {
 	r := c.job.Recipe
-	t, err := OpenTeacher(blob, r.Teacher.Loaded, c.loader.dataset.Manifest)
+	t, err := OpenTeacher(blob, r.Teacher.Loaded, c.loader.dataset.Manifest, device, note)
 	if err != nil {
 		return err
 	}

@@ -76,8 +76,9 @@ type FeatureCache struct {
 const storedAtOnce = 64
 
 // NewHeads gathers the features of a job's set, and computes with pool those that the cache lacks. weights
-// is the blob that the job starts from. Close the result.
-func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Blob, cache FeatureCache, pool *kernels.Pool) (h *Heads, err error) {
+// is the blob that the job starts from. device and note are those of nn.Net.On, and apply only to the features,
+// because the steps of a head are too short for a GPU. Close the result.
+func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Blob, cache FeatureCache, pool *kernels.Pool, device nn.Device, note func(message string)) (h *Heads, err error) {
 	f, _ := headFeatures(r)
 	h = &Heads{recipe: r, set: set, cut: f.Cut, features: make([][]float32, f.Examples)}
 	if h.net, err = models.ForRecipe(r); err != nil {
@@ -92,7 +93,7 @@ func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Bl
 	if h.initial, err = initialState(h.net, r, weights); err != nil {
 		return nil, err
 	}
-	if err := h.gather(ctx, set, cache, pool); err != nil {
+	if err := h.gather(ctx, h.net.On(device, note), set, cache, pool); err != nil {
 		return nil, err
 	}
 	h.params, h.pool = floats.Make(len(h.initial.Params)), kernels.NewPool(1) // a step is too short for more threads
@@ -103,8 +104,8 @@ func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Bl
 func (h *Heads) Close() { h.pool.Close() }
 
 // computer returns one that keeps all features of its job. Close it.
-func (h *Heads) computer(ctx context.Context, j *state.Job, set *core.Set, pool *kernels.Pool) (*compute.Computer, error) {
-	c, err := compute.New(ctx, j, h.net, set, nil, pool)
+func (h *Heads) computer(ctx context.Context, j *state.Job, net *nn.Net, set *core.Set, pool *kernels.Pool) (*compute.Computer, error) {
+	c, err := compute.New(ctx, j, net, set, nil, pool)
 	if err == nil {
 		const unlimited = 1 << 50 // NewHeads has checked the memory
 		c.SetCancelChannel(ctx.Done())
@@ -113,8 +114,8 @@ func (h *Heads) computer(ctx context.Context, j *state.Job, set *core.Set, pool 
 	return c, err
 }
 
-func (h *Heads) gather(ctx context.Context, set *core.Set, cache FeatureCache, pool *kernels.Pool) error {
-	c, err := h.computer(ctx, state.NewJob("", h.recipe), set, pool)
+func (h *Heads) gather(ctx context.Context, net *nn.Net, set *core.Set, cache FeatureCache, pool *kernels.Pool) error {
+	c, err := h.computer(ctx, state.NewJob("", h.recipe), net, set, pool)
 	if err != nil {
 		return err
 	}
@@ -160,7 +161,7 @@ func (h *Heads) fold(ctx context.Context, fold int) (model, error) {
 	}
 	r.Data.Train, r.Data.Val, r.Data.Test, r.Data.ValShare = len(kept), 0, 0, 0
 	j := state.NewJob("", r)
-	c, err := h.computer(ctx, j, &core.Set{Manifest: m, Train: labelled(labels)}, h.pool)
+	c, err := h.computer(ctx, j, h.net, &core.Set{Manifest: m, Train: labelled(labels)}, h.pool)
 	if err != nil {
 		return nil, err
 	}

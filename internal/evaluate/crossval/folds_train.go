@@ -67,6 +67,9 @@ type Jobs struct {
 	Set   *core.Set
 	Folds []FoldJob
 	Pool  *kernels.Pool
+	// Device and DeviceNote are the arguments of nn.Net.On.
+	Device     nn.Device
+	DeviceNote func(message string)
 	// Progress receives the share of a fold's training that is done.
 	Progress func(fold int, share float64)
 }
@@ -77,6 +80,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	if err != nil {
 		return nil, err
 	}
+	net = net.On(j.Device, j.DeviceNote)
 	initial, err := initialState(net, r, j.Folds[fold].Initial)
 	if err != nil {
 		return nil, err

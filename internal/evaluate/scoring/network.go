@@ -52,6 +52,14 @@ type Network struct {
 	manifest  *core.Manifest // of the data that it was trained on, nil if it was not found
 	examples  *core.Set      // that data set, or nil
 	form      *figure.Form   // of the examples' figures, nil until it is needed
+
+	device     nn.Device // see UseDevice
+	deviceNote func(message string)
+}
+
+// UseDevice makes the network compute on a device, in every precision. The arguments are those of nn.Net.On.
+func (t *Network) UseDevice(device nn.Device, note func(message string)) {
+	t.Net, t.device, t.deviceNote = t.Net.On(device, note), device, note
 }
 
 // Open reads a trained network from a checkpoint, an export, or the newest checkpoint in the folder of

@@ -13,11 +13,14 @@ func (t *Network) Precision() string { return modelfile.PrecisionOf(t.Recipe) }
 
 // netIn returns the network in another precision. It returns t.Net for "" and for its own.
 func (t *Network) netIn(precision string) (*nn.Net, error) {
-	if precision == t.Precision() {
+	if precision == "" || precision == t.Precision() {
 		return t.Net, nil
 	}
 	m, err := modelfile.Model{Recipe: t.Recipe, Net: t.Net}.InPrecision(precision)
-	return m.Net, err
+	if err != nil {
+		return nil, err
+	}
+	return m.Net.On(t.device, t.deviceNote), nil
 }
 
 // changedAnswers counts the examples for which two lists of scores give different answers. It raises each

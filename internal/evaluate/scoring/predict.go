@@ -12,5 +12,6 @@ func (t *Network) Model(o infer.Options) (*infer.Model, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.Device, o.DeviceNote = t.device, t.deviceNote
 	return infer.New(modelfile.Model{Recipe: t.Recipe, Step: t.Step, Digest: t.Digest, Net: t.Net, Params: t.Params, Card: c}, o)
 }

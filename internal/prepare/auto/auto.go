@@ -33,6 +33,7 @@ import (
 	"convoy/internal/system/failure"
 	"convoy/internal/text/layout"
 	"convoy/job"
+	"convoy/nn"
 )
 
 // A Chooser compares the candidates for jobs. It remembers its trials, so the jobs of a sweep share them.
@@ -42,6 +43,9 @@ type Chooser struct {
 	Prepare func(ctx context.Context, f job.File, sample *core.Set) (Prepared, error)
 	// Threads is the number of threads of a trial, at least 1.
 	Threads int
+	// Device, if not nil, computes the trials in place of the CPU. DeviceNote is then told why one has left it.
+	Device     nn.Device
+	DeviceNote func(message string)
 	// FeatureCache is a folder in which the probes leave their features for the job and for later trials, or "".
 	FeatureCache string
 	// Progress follows the trials. It may be nil.

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/numeric/measure"
 	"convoy/job"
 	"convoy/kernels"
+	"convoy/nn"
 )
 
 // A score is the result of a candidate's cross-validation.
@@ -40,6 +41,7 @@ func (c *Chooser) try(ctx context.Context, k *candidate, s *sample, m metric, ho
 	}
 	t := trial{Prepared: prepared, metric: m, pool: kernels.NewPool(c.Threads), report: c.reporter(k, s.set.Train.Len())}
 	defer t.pool.Close()
+	t.device, t.deviceNote = c.Device, func(message string) { c.DeviceNote("the trial of " + k.name() + ": " + message) }
 	var result score
 	if k.backbone == nil {
 		result, err = t.trainFromScratch(ctx, hopeless)
@@ -68,6 +70,9 @@ type trial struct {
 	metric metric
 	pool   *kernels.Pool
 	report func(done int)
+	// These are the arguments of nn.Net.On.
+	device     nn.Device
+	deviceNote func(message string)
 }
 
 // probe trains a linear head for each fold, on the features of the frozen backbone.
@@ -76,7 +81,7 @@ func (t trial) probe(ctx context.Context, cacheDir string) (score, error) {
 	if err != nil {
 		return score{}, err
 	}
-	heads, err := crossval.NewHeads(ctx, t.Recipe, t.Set, t.Initial, cache, t.pool)
+	heads, err := crossval.NewHeads(ctx, t.Recipe, t.Set, t.Initial, cache, t.pool, t.device, t.deviceNote)
 	if err != nil {
 		return score{}, err
 	}
@@ -123,7 +128,7 @@ func imageDigests(set *core.Set) (all []digest.Sum, _ error) {
 
 // trainFromScratch trains the whole network for each fold.
 func (t trial) trainFromScratch(ctx context.Context, hopeless func(score) bool) (score, error) {
-	jobs := crossval.Jobs{Set: t.Set, Folds: t.Folds, Pool: t.pool, Progress: func(fold int, share float64) {
+	jobs := crossval.Jobs{Set: t.Set, Folds: t.Folds, Pool: t.pool, Device: t.device, DeviceNote: t.deviceNote, Progress: func(fold int, share float64) {
 		t.report(int((float64(fold) + share) / float64(len(t.Folds)) * float64(t.Set.Train.Len())))
 	}}
 	pooled, err := crossval.Evaluate(ctx, t.Set, jobs, func(soFar crossval.Pooled) bool { return hopeless(t.scoreOf(soFar)) })

@@ -14,7 +14,6 @@ import (
 	"convoy/internal/numeric/tree"
 	"convoy/internal/system/host"
 	"convoy/job"
-	"convoy/kernels"
 	"convoy/models"
 	"convoy/optim"
 )
@@ -49,12 +48,12 @@ func afford(r job.Recipe) error {
 	return host.Afford("computing a whole batch", bytes, "")
 }
 
-func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum, set *core.Set, lazy *core.Lazy, pool *kernels.Pool) (*machine, error) {
+func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum, set *core.Set, lazy *core.Lazy, o Options) (*machine, error) {
 	net, err := models.ForRecipe(j.Recipe)
 	if err != nil {
 		return nil, err
 	}
-	computer, err := compute.New(ctx, j, net, set, lazy, pool)
+	computer, err := compute.New(ctx, j, net.On(o.Device, o.Note), set, lazy, o.Pool)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +63,7 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 	features := min(compute.DefaultFeatureCacheBytes, host.Memory()/16)
 	computer.UseFeatureCache(compute.NewFeatureCache(features), features)
 	trainState := state.NewTrainState(j, from.state, from.step, chain)
-	trainState.UseThreads(pool)
+	trainState.UseThreads(o.Pool)
 	return &machine{
 		computer: computer, trainState: trainState,
 		root: tree.Node{Low: 0, High: j.Recipe.MicroBatches},
@@ -72,12 +71,12 @@ func newMachine(ctx context.Context, j *state.Job, from begin, chain digest.Sum,
 }
 
 // learnFrom gives the machine the teacher of its job.
-func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*core.Blob, error)) error {
+func (m *machine) learnFrom(ctx context.Context, open func(context.Context) (*core.Blob, error), o Options) error {
 	blob, err := open(ctx)
 	if err != nil {
 		return fmt.Errorf("the teacher: %w", err)
 	}
-	return m.computer.LoadTeacher(blob)
+	return m.computer.LoadTeacher(blob, o.Device, o.Note)
 }
 
 // compute computes the next step and returns its row. The job stops early at state stop, unless

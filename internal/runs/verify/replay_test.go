@@ -14,7 +14,7 @@ func TestFrozenLayersSeeEachImageOnce(t *testing.T) {
 	r := recipe(t, s, "model={layers: [{type: conv, out: 32, kernel: 3}, {type: conv, out: 32, kernel: 3}, {type: gap}, {type: linear, out: 10}]}",
 		"model.freeze=backbone", "augment.shift=0")
 	j, from := state.NewJob("job", r), initial(t, r)
-	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, Options{Pool: pool})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func through(t testing.TB, r job.Recipe, s *core.Set, from *optim.State) (*optim
 	pool := kernels.NewPool(2)
 	defer pool.Close()
 	j := state.NewJob("job", r)
-	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{from, 0}, digest.Chain0(j.RecipeHash, from.Digest()), s, nil, Options{Pool: pool})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,6 +24,7 @@ import (
 	"convoy/job"
 	"convoy/kernels"
 	"convoy/models"
+	"convoy/nn"
 	"convoy/optim"
 )
 
@@ -56,6 +57,7 @@ type State struct {
 type Options struct {
 	From, To int           // steps [From, To); a negative To means all recorded steps
 	Pool     *kernels.Pool // used only by Verify while it runs
+	Device   nn.Device     // computes the networks in place of the CPU; may be nil
 	// Progress, if not nil, is called after each step.
 	Progress func(done, total int)
 	// Note, if not nil, is called with unexpected findings that are not errors.
@@ -267,9 +269,9 @@ func (r Run) replay(ctx context.Context, rec *record, from begin, report *Report
 			lazy.Wait()
 		}
 	}()
-	m, err := newMachine(ctx, state.NewJob("", r.Recipe), from, rec.chain(from.step), set, lazy, o.Pool)
+	m, err := newMachine(ctx, state.NewJob("", r.Recipe), from, rec.chain(from.step), set, lazy, o)
 	if err == nil && r.Recipe.Taught() {
-		err = m.learnFrom(life, r.Teacher)
+		err = m.learnFrom(life, r.Teacher, o)
 	}
 	if err != nil {
 		return err

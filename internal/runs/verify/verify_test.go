@@ -92,7 +92,7 @@ func trainedFrom(t testing.TB, s *core.Set, r job.Recipe, initial *optim.State, 
 	pool := kernels.NewPool(1)
 	defer pool.Close()
 	j := state.NewJob("job", r)
-	m, err := newMachine(t.Context(), j, begin{initial, 0}, digest.Chain0(j.RecipeHash, initial.Digest()), s, nil, pool)
+	m, err := newMachine(t.Context(), j, begin{initial, 0}, digest.Chain0(j.RecipeHash, initial.Digest()), s, nil, Options{Pool: pool})
 	if err != nil {
 		t.Fatal(err)
 	}

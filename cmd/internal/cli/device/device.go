@@ -10,6 +10,7 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
@@ -28,7 +29,11 @@ const FlagName = "device"
 const CPU = "cpu"
 
 // A Flag is the value of --device. The zero value means the CPU.
-type Flag struct{ gpu string }
+type Flag struct {
+	gpu string
+	// openGPU opens the GPU at its first call, also for all copies of the Flag.
+	openGPU func() (nn.Device, error)
+}
 
 // Add adds the flag to a command's flags.
 func (f *Flag) Add(flags *pflag.FlagSet) {
@@ -48,7 +53,7 @@ func (f *Flag) Set(name string) error {
 	case name == CPU:
 		f.gpu = ""
 	case gpuName.MatchString(name):
-		f.gpu = name
+		f.gpu, f.openGPU = name, sync.OnceValues(func() (nn.Device, error) { return openGPU(name) })
 	case name == "mps":
 		return errors.New("Apple's GPUs are not supported: use cpu")
 	case name != "" && foreignGPUName.MatchString(name) && strings.Contains(name, ","):
@@ -67,7 +72,7 @@ func (f *Flag) String() string { return cmp.Or(f.gpu, CPU) }
 // Type implements pflag.Value.
 func (f *Flag) Type() string { return "string" }
 
-// Open returns the device, which is nil for the CPU. Call it once in a process.
+// Open returns the device, which is nil for the CPU. Each call returns the same one.
 func (f *Flag) Open() (nn.Device, error) {
 	if f.gpu == "" {
 		return nil, nil
@@ -94,8 +99,8 @@ func (f *Flag) OpenForWorker(log *zap.Logger) nn.Device {
 	return device
 }
 
-func (f *Flag) openGPU() (nn.Device, error) {
-	driver, err := opencl.Open(f.gpu, cli.UserCache("kernels"))
+func openGPU(name string) (nn.Device, error) {
+	driver, err := opencl.Open(name, cli.UserCache("kernels"))
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
+	"convoy/kernels/gpu/opencl"
 	"convoy/keys"
 	"convoy/models"
 )
@@ -45,9 +46,10 @@ func Command() *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose problems with this machine and its cluster",
 		Long: `Checks ports, clocks, the TLS key, disk space and fsync speed, memory and the
-CPU. On a coordinator's machine, give it the flags or environment of
-` + "`coordinator serve`" + `, which may or may not be running. Elsewhere it uses your
-login, or with --role worker the worker's key, or --addr and --tls.
+CPU, and lists the GPUs for --device. On a coordinator's machine, give it the
+flags or environment of ` + "`coordinator serve`" + `, which may or may not be running.
+Elsewhere it uses your login, or with --role worker the worker's key, or --addr
+and --tls.
 It changes nothing. The exit code is 1 if it finds a problem, 3 if no
 coordinator answers, and 0 if it finds only warnings.`,
 		Example: `  coordinator doctor --job examples/lenet.yaml
@@ -103,6 +105,7 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 		all = append(all, f.withoutKey(m.role, *m.serve, c.Flag("insecure").Value.String() == "true"))
 	}
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))
+	all = append(all, doctor.GPUs(opencl.Devices())...)
 	switch {
 	case m.hasCoordinator():
 		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
@@ -22,12 +23,14 @@ import (
 	"convoy/internal/system/platform"
 	"convoy/internal/text/layout"
 	"convoy/kernels"
+	"convoy/nn"
 )
 
 // verifyFlags are the flags of `job verify`.
 type verifyFlags struct {
 	steps   Steps
 	threads int
+	device  device.Flag
 	data    inputs.DataFlags
 	output  cli.Output
 }
@@ -47,18 +50,23 @@ names the first one.`,
   coordinator job verify lenet-relu-k3v9qa --steps 100:200 --addr 10.0.0.5:7070`,
 		Args: cli.One(remote.ARun),
 		RunE: func(c *cobra.Command, args []string) error {
+			gpu, err := f.device.Open()
+			if err != nil {
+				return err
+			}
 			return r.WithRun(c, args[0], func(run runs.Run) error {
 				record, err := f.recordOf(c, run)
 				if err != nil {
 					return err
 				}
-				return cli.WithPool(f.threads, func(pool *kernels.Pool) error { return f.verify(c, args[0], record, pool) })
+				return cli.WithPool(f.threads, func(pool *kernels.Pool) error { return f.verify(c, args[0], record, pool, gpu) })
 			})
 		},
 	}
 	f.steps.flag(c, "range of steps to verify, from A to B−1 (default all)")
 	f.data.Flags(c, "the job's own")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
+	f.device.Add(c.Flags())
 	progress.Flag(c)
 	f.output.Flag(c)
 	help.Performance.Add(c.Flags(), "threads")
@@ -83,10 +91,10 @@ func (f verifyFlags) recordOf(c *cobra.Command, run runs.Run) (verify.Run, error
 	return record, nil
 }
 
-func (f verifyFlags) verify(c *cobra.Command, name string, run verify.Run, pool *kernels.Pool) error {
+func (f verifyFlags) verify(c *cobra.Command, name string, run verify.Run, pool *kernels.Pool, gpu nn.Device) error {
 	meter := progress.Start(c, "verifying", "steps")
 	report, err := run.Verify(c.Context(), verify.Options{
-		From: f.steps.From, To: f.steps.To, Pool: pool, Progress: meter.Count,
+		From: f.steps.From, To: f.steps.To, Pool: pool, Device: gpu, Progress: meter.Count,
 		Note: func(text string) { meter.Above(func() { cli.Note(c, text) }) },
 	})
 	meter.Close()

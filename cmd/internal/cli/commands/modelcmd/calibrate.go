@@ -76,6 +76,7 @@ images were in folds, name others with --data.` + networkHelp,
 	f.out.Flag(c, ".safetensors or .onnx file to export the calibrated model to")
 	outfile.Flag(c)
 	f.flags(c)
+	f.device.Add(c.Flags())
 	help.Performance.Add(c.Flags(), "threads")
 	help.Common(c, "out", "data", "accept", "positive", "sensitivity", "threshold", "best")
 	return c

@@ -65,6 +65,7 @@ and --best to runs and jobs.`,
 	c.Flags().StringVar(&f.picture, "picture", "", "PNG file for the images that were gained and lost")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
+	f.device.Add(c.Flags())
 	f.positiveFlag(c)
 	c.Flag("data").Usage = "name, folder or s3://bucket/prefix of the labelled images"
 	outfile.Flag(c)

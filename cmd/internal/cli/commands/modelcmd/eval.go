@@ -88,6 +88,7 @@ run or a teacher, their copies, and other images of their groups.` + networkHelp
 	c.Flags().StringVar(&f.album, "mistakes-picture", "", "PNG file for the images of those mistakes")
 	c.Flags().IntVar(&f.threads, "threads", 0, "number of compute threads (default: one for each core)")
 	f.flags(c)
+	f.device.Add(c.Flags())
 	f.positiveFlag(c)
 	precisionFlag(c, &f.precision)
 	outfile.Flag(c)

@@ -44,6 +44,7 @@ func (f *imageFlags) flags(c *cobra.Command) {
 
 // speedFlags adds the flags of the commands that compute with many images.
 func (f *imageFlags) speedFlags(c *cobra.Command) {
+	f.device.Add(c.Flags())
 	precisionFlag(c, &f.options.Precision)
 	c.Flags().BoolVar(&f.options.FastDecode, "fast-decode", false, "decode large JPEG files at a fraction of their size, which is faster and changes the results slightly")
 	help.Performance.Add(c.Flags(), "fast-decode")

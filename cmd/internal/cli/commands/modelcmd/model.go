@@ -12,6 +12,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/progress"
@@ -65,7 +66,8 @@ name. A bare file of pretrained weights needs --model to name its architecture.`
 type networkFlags struct {
 	best            bool
 	classNames      string
-	positive        string // only some commands have the flag
+	positive        string      // only some commands have the flag
+	device          device.Flag // likewise
 	published       publishedFlags
 	data            inputs.DataFlags
 	cluster         remote.Flags
@@ -114,6 +116,9 @@ type namedModel struct {
 
 // withModel resolves a name and the flags, and calls do with the resulting model.
 func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedModel) error) error {
+	if _, err := f.device.Open(); err != nil { // before any download
+		return err
+	}
 	if err := f.notYetCalibrated(c, name); err != nil {
 		return err
 	}
@@ -127,6 +132,9 @@ func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedMod
 			return err
 		}
 		t, err := f.open(c, run)
+		if err == nil {
+			err = f.moveToDevice(c, name, t)
+		}
 		if err != nil {
 			return err
 		}
@@ -150,10 +158,20 @@ func (f *networkFlags) withPublished(c *cobra.Command, name string, do func(name
 		return failure.Usagef("--best: %s is not a run or a job: leave it out", platform.Quote(name))
 	}
 	t, err := f.published.open(c, name)
+	if err == nil {
+		err = f.moveToDevice(c, name, t)
+	}
 	if err != nil {
 		return err
 	}
 	return f.use(c, name, t, nil, do)
+}
+
+// moveToDevice makes the network with a name compute on the device of --device.
+func (f *networkFlags) moveToDevice(c *cobra.Command, name string, t *scoring.Network) error {
+	gpu, err := f.device.Open()
+	t.UseDevice(gpu, func(message string) { note(c, name+": "+message) })
+	return err
 }
 
 // use gives a network the names and the data set of the flags, and calls do.

@@ -15,6 +15,7 @@ import (
 
 	"convoy/client"
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/page"
 	"convoy/infer"
@@ -81,6 +82,7 @@ which keys are revoked.` + networkHelp,
 	f.imageFlags.flags(c)
 	f.speedFlags(c)
 	own.AddFlag(c.Flag("threads"))
+	own.AddFlag(c.Flag(device.FlagName))
 	own.AddFlag(c.Flag("precision"))
 	help.Server.Add(c.Flags(), "max-bytes", "max-pixels", "max-waiting", "upload-timeout")
 	help.Common(c, "listen", "best", "threads", "token-file", "http-cert", "http-key")

@@ -1,0 +1,25 @@
+package doctor
+
+import (
+	"convoy/internal/system/host"
+	"convoy/kernels/gpu/opencl"
+)
+
+// GPUs describes the result of opencl.Devices. Every job also runs on the CPU, so a missing or unusable GPU
+// is neither a problem nor a warning.
+func GPUs(devices []opencl.Device, whyNone error) (all []Finding) {
+	if whyNone != nil {
+		return []Finding{found("gpu", "none, and only --device needs one: %v", whyNone)}
+	}
+	for _, d := range devices {
+		f := found("gpu", "%s is %s, with %s and driver %s", d.ID, d.Name, host.Bytes(d.MemoryBytes), d.DriverVersion)
+		switch {
+		case d.Problem != "":
+			f.Text += "; it is unusable, because " + d.Problem
+		case !d.IsGPU:
+			f.Text += "; it is not a GPU, so it serves only for tests"
+		}
+		all = append(all, f)
+	}
+	return all
+}
