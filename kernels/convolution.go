@@ -119,6 +119,17 @@ func (c *Convolution) Integers() (forward, backwardData, backwardWeights bool) {
 // Winograd's algorithm, for dilated convolutions, and for groups that are computed one by one.
 func (c *Convolution) Direct() bool { return c.algorithm.SupportsStripFusion() }
 
+// Winograd reports whether the plan computes an undilated layer, or each of its groups, with Winograd's
+// algorithm.
+func (c *Convolution) Winograd() bool {
+	a := c.algorithm
+	if groups, ok := a.(*perGroupConvolution); ok {
+		a = groups.groupAlgorithms[0]
+	}
+	_, ok := a.(*winograd.Plan)
+	return ok
+}
+
 // Multiplications returns how many multiply-adds the chosen algorithm needs for one example in each of
 // the three passes. The count excludes Winograd's transforms, and includes multiplications by zero.
 func (c *Convolution) Multiplications() (forward, backwardData, backwardWeights int) {

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"convoy/kernels/internal/elementwise"
+	"convoy/kernels/internal/integer"
 	"convoy/kernels/internal/norm"
+	"convoy/kernels/internal/winograd"
 )
 
 //go:embed *.cl
@@ -51,7 +53,9 @@ func sourceText(name string) string {
 	case "column constants":
 		return macros(columnConstants())
 	case "winograd constants":
-		return macros(winogradConstants())
+		return macros(winograd.Coefficients())
+	case "quantisation constants":
+		return macros(integer.Constants())
 	}
 	text, err := sourceFiles.ReadFile(name)
 	if err != nil {

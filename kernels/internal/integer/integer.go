@@ -127,6 +127,11 @@ func (q *quantiser) buildColumnOffsets(m *VectorsToQuantise) {
 // keeps the dequantisation scale from becoming subnormal.
 const minVectorNorm = 1e-33
 
+// Constants returns the constants of the quantisation, by the names that the GPU's kernels use.
+func Constants() map[string]any {
+	return map[string]any{"TARGET_NORM": float32(targetInt16VectorNorm), "SQUARED_NORM_EPSILON": float32(squaredNormEpsilon), "MIN_NORM": minVectorNorm}
+}
+
 // fixOutOfRangeScalesInFloat64 corrects the quantisation scales of those of the n vectors whose sum of
 // squares has overflowed or underflowed in float32.
 func (q *quantiser) fixOutOfRangeScalesInFloat64(m *VectorsToQuantise, n, vectorStep, elementStep int) {

@@ -29,9 +29,9 @@ func (p Partition) Part(i int) (start, length int) {
 // MaxPartLength returns the length of the partition's longest part.
 func (p Partition) MaxPartLength() int { return (p.NumItems + p.NumParts - 1) / p.NumParts }
 
-// partStartingAt returns the index of the partition's part whose first item is
+// PartStartingAt returns the index of the partition's part whose first item is
 // start.
-func (p Partition) partStartingAt(start int) int {
+func (p Partition) PartStartingAt(start int) int {
 	i := start * p.NumParts / p.NumItems
 	for p.PartStart(i) < start {
 		i++

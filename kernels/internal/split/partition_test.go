@@ -9,7 +9,7 @@ func TestPartition(t *testing.T) {
 			at := 0
 			for i := range p.NumParts {
 				from, size := p.Part(i)
-				if from != at || size < 1 || size > limit || size > p.MaxPartLength() || p.partStartingAt(from) != i {
+				if from != at || size < 1 || size > limit || size > p.MaxPartLength() || p.PartStartingAt(from) != i {
 					t.Fatalf("part %d of %+v is %d long from %d", i, p, size, from)
 				}
 				at += size

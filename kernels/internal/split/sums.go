@@ -73,10 +73,10 @@ func (l WeightGradKBlockLayout) KBlockAt(firstPixel, microBatchEnd int) WeightGr
 	}
 	line, column := firstPixel%area/l.ImageColumnsByKBlock.NumItems, firstPixel%l.ImageColumnsByKBlock.NumItems
 	if l.ImageColumnsByKBlock.NumParts > 1 {
-		i := l.ImageColumnsByKBlock.partStartingAt(column)
+		i := l.ImageColumnsByKBlock.PartStartingAt(column)
 		return WeightGradKBlock{firstPixel, 1, l.ImageColumnsByKBlock.PartStart(i+1) - column}
 	}
-	i := l.ImageRowsByKBlock.partStartingAt(line)
+	i := l.ImageRowsByKBlock.PartStartingAt(line)
 	return WeightGradKBlock{firstPixel, l.ImageRowsByKBlock.PartStart(i+1) - line, l.ImageColumnsByKBlock.NumItems}
 }
 

@@ -2,6 +2,7 @@ package winograd
 
 import (
 	"cmp"
+	"strconv"
 	"unsafe"
 
 	"convoy/kernels/internal/isa"
@@ -135,6 +136,20 @@ var transformCoefficients = winogradConstants{
 	filterCoeffAtZero: 1 / (interpolationPointA * interpolationPointA * interpolationPointB * interpolationPointB),
 	filterCoeffsAtA:   [5]float32{filterScaleA, filterScaleA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA * interpolationPointA, filterScaleA * interpolationPointA * interpolationPointA * interpolationPointA * interpolationPointA},
 	filterCoeffsAtB:   [5]float32{filterScaleB, filterScaleB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB * interpolationPointB, filterScaleB * interpolationPointB * interpolationPointB * interpolationPointB * interpolationPointB},
+}
+
+// Coefficients returns the coefficients of the transforms, by the names that the GPU's kernels use.
+func Coefficients() map[string]any {
+	c := &transformCoefficients
+	named := map[string]any{
+		"A2_TIMES_B2": c.a2TimesB2, "MINUS_A2_MINUS_B2": c.minusA2MinusB2, "MINUS_A2": c.minusA2, "MINUS_B2": c.minusB2,
+		"A1": c.pointA, "A2": c.aSquared, "A3": c.aCubed, "A4": c.aPow4, "B1": c.pointB, "B2": c.bSquared, "B3": c.bCubed, "B4": c.bPow4,
+		"FILTER_AT_ZERO": c.filterCoeffAtZero,
+	}
+	for i := range c.filterCoeffsAtA {
+		named["FILTER_A"+strconv.Itoa(i)], named["FILTER_B"+strconv.Itoa(i)] = c.filterCoeffsAtA[i], c.filterCoeffsAtB[i]
+	}
+	return named
 }
 
 const (

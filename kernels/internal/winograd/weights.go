@@ -33,6 +33,8 @@ type weightGradientPass struct {
 	// kBlockTileLimit is the most Winograd tiles that one K block of the sum
 	// may have.
 	kBlockTileLimit int
+	// skipsEdgeProducts is the result of SkipsEdgeProducts.
+	skipsEdgeProducts bool
 	// MaxTransformedGyFloats is the most floats of transformed gy tiles that a task of
 	// runPerWeightPart holds at a time. Tests lower it to force small groups of
 	// tiles.
@@ -123,9 +125,9 @@ const defaultMaxTransformedGyFloats = 3 << 18
 func newWeightGradientPass(s tensor.Conv, quantised bool) weightGradientPass {
 	grid := newTileGrid(s.OutH(), s.OutW(), 7-s.KH)
 	return weightGradientPass{
-		kBlockTileLimit: KBlockTileLimit(s),
-		biasGradient:    biasGradientPass{shape: s, gemmKernels: gemm.Active()},
-		shape:           s, gemmKernels: chooseGEMMKernels(quantised, min(s.C, 16*maxInChannelVectorsPerBlock), s.O), MaxTransformedGyFloats: defaultMaxTransformedGyFloats, MinTilesPerMicroBatchTask: minTilesPerMicroBatchTask(s), MaxShortMicroBatchTiles: defaultMaxShortMicroBatchTiles,
+		kBlockTileLimit: KBlockTileLimit(s), skipsEdgeProducts: SkipsEdgeProducts(s, grid.tilesPerImage()),
+		biasGradient: biasGradientPass{shape: s, gemmKernels: gemm.Active()},
+		shape:        s, gemmKernels: chooseGEMMKernels(quantised, min(s.C, 16*maxInChannelVectorsPerBlock), s.O), MaxTransformedGyFloats: defaultMaxTransformedGyFloats, MinTilesPerMicroBatchTask: minTilesPerMicroBatchTask(s), MaxShortMicroBatchTiles: defaultMaxShortMicroBatchTiles,
 		x: imagePatches{channels: s.C, imageH: s.H, imageW: s.W, padH: s.PadH, padW: s.PadW, grid: grid, patchSize: 6, transformKind: Inputs6},
 		gy: imagePatches{
 			channels: s.O, imageH: s.OutH(), imageW: s.OutW(), grid: grid,
@@ -200,23 +202,37 @@ func (g *weightGradientPass) run(p *threads.Pool, x, gy tensor.Maps, cuts []int,
 func (g *weightGradientPass) listKBlocks() {
 	g.kBlocks, g.firstKBlockByMicroBatch, g.longestKBlockTiles = g.kBlocks[:0], append(g.firstKBlockByMicroBatch[:0], 0), 0
 	tiles := g.x.grid.tilesPerImage()
-	// A K block is either several whole examples or a part of one example,
-	// so examples or parts is 1.
-	examples, parts := max(g.kBlockTileLimit/tiles, 1), split.EvenPartition(tiles, g.kBlockTileLimit).NumParts
 	for m, high := range g.microBatchBounds[1:] {
 		depth, additions := split.TreeSumStackStep(g.microBatchBounds, m)
-		for e := g.microBatchBounds[m]; e < high; e += examples {
-			some := split.Partition{NumItems: min(examples, high-e) * tiles, NumParts: parts}
-			for i := range parts {
-				first, n := some.Part(i)
-				kb := tileKBlock{firstTile: e*tiles + first, numTiles: n, startsMicroBatch: e == g.microBatchBounds[m] && i == 0, treeSumStackDepth: depth}
-				if kb.endsMicroBatch = kb.firstTile+n == high*tiles; kb.endsMicroBatch {
-					kb.numTreeSumMergesAfter, g.firstKBlockByMicroBatch = additions, append(g.firstKBlockByMicroBatch, len(g.kBlocks)+1)
-				}
-				g.kBlocks, g.longestKBlockTiles = append(g.kBlocks, kb), max(g.longestKBlockTiles, n)
+		start, end := g.microBatchBounds[m]*tiles, high*tiles
+		for first := start; first < end; {
+			n := KBlockTiles(tiles, g.kBlockTileLimit, first, end)
+			kb := tileKBlock{firstTile: first, numTiles: n, startsMicroBatch: first == start, treeSumStackDepth: depth}
+			if first += n; first == end {
+				kb.endsMicroBatch, kb.numTreeSumMergesAfter, g.firstKBlockByMicroBatch = true, additions, append(g.firstKBlockByMicroBatch, len(g.kBlocks)+1)
 			}
+			g.kBlocks, g.longestKBlockTiles = append(g.kBlocks, kb), max(g.longestKBlockTiles, n)
 		}
 	}
+}
+
+// KBlockTiles returns the number of tiles in the weight gradient's K block that begins at firstTile. That is
+// either several whole examples or a part of one example. limit is the result of KBlockTileLimit, and
+// microBatchEnd is the first tile of the next micro-batch.
+func KBlockTiles(tilesPerExample, limit, firstTile, microBatchEnd int) int {
+	if tilesPerExample <= limit {
+		return min(limit/tilesPerExample*tilesPerExample, microBatchEnd-firstTile)
+	}
+	parts := split.EvenPartition(tilesPerExample, limit)
+	_, n := parts.Part(parts.PartStartingAt(firstTile % tilesPerExample))
+	return n
+}
+
+// SkipsEdgeProducts reports whether the weight gradient of s leaves out the products at the points ∞ of
+// tiles that cross the image's edge (see tileRunsNeedingPoint). Those products are ±0, so they could change
+// only the sign of a zero.
+func SkipsEdgeProducts(s tensor.Conv, tilesPerExample int) bool {
+	return s.NoBias && tilesPerExample <= KBlockTileLimit(s)
 }
 
 // A weightBlockAccumulators holds the gradient accumulators of one block of the
@@ -297,7 +313,7 @@ func (g *weightGradientPass) accumulatePoints(t *gemm.Tile, s *weightBlockAccumu
 // products, if the K block consists of whole examples.
 func (g *weightGradientPass) tileRunsNeedingPoint(point, tiles int) (runs, runLength, period int) {
 	switch grid := &g.gy.grid; {
-	case !g.shape.NoBias || grid.tilesPerImage() > g.kBlockTileLimit:
+	case !g.skipsEdgeProducts:
 	case point/6 == 5 && grid.outputH%grid.tileSize != 0:
 		return tiles / grid.tilesPerImage(), grid.tilesPerImage() - grid.tileColumns, grid.tilesPerImage()
 	case point%6 == 5 && grid.outputW%grid.tileSize != 0:
