@@ -338,7 +338,7 @@ func (c *opChain) toInputLayout(r *runContext, images []float32, buffer *[]float
 	}
 	(*threads.Pool)(r.pool).Begin("images to NHWC", "")
 	x := r.mapsInBuffer(buffer, in)
-	r.imagesToMaps(in, images, x)
+	r.nchwToMaps(in, images, x)
 	return x
 }
 

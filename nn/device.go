@@ -96,11 +96,12 @@ type deviceMemory interface {
 	download(values []float32) []float32
 	copyMaps(pixels, c int, x, y kernels.Maps)
 	addMaps(pixels, c int, x, sum kernels.Maps)
-	imagesToMaps(n, c, pixels int, x []float32, y kernels.Maps)
+	nchwToMaps(n, c, pixels int, x []float32, y kernels.Maps)
+	mapsToNCHW(n, c, pixels int, x kernels.Maps, y []float32)
 }
 
-// The operators that consist of other operators run on both the CPU and a device. They reach their feature
-// maps only through the following methods, and through mapsInBuffer.
+// The operators that only move values or run other operators work on both the CPU and a device. They reach
+// their feature maps only through the following methods, and through mapsInBuffer.
 
 // growBuffer sets *buffer to n undefined elements in the memory of the pass's operators, and returns them.
 func (r *runContext) growBuffer(buffer *[]float32, n int) []float32 {
@@ -148,11 +149,20 @@ func (r *runContext) addMaps(s Shape, x, sum kernels.Maps) {
 	}
 }
 
-// imagesToMaps converts all examples from NCHW order in x to NHWC order in y. Each example has the shape s.
-func (r *runContext) imagesToMaps(s Shape, x []float32, y kernels.Maps) {
+// nchwToMaps converts all examples from NCHW order in x to NHWC order in y. Each example has the shape s.
+func (r *runContext) nchwToMaps(s Shape, x []float32, y kernels.Maps) {
 	if r.device != nil {
-		r.device.imagesToMaps(r.numExamples, s.C, s.numPixels(), x, y)
+		r.device.nchwToMaps(r.numExamples, s.C, s.numPixels(), x, y)
 	} else {
 		kernels.NCHWToMaps(r.pool, r.numExamples, s.C, s.numPixels(), x, y)
+	}
+}
+
+// mapsToNCHW is the inverse of nchwToMaps.
+func (r *runContext) mapsToNCHW(s Shape, x kernels.Maps, y []float32) {
+	if r.device != nil {
+		r.device.mapsToNCHW(r.numExamples, s.C, s.numPixels(), x, y)
+	} else {
+		kernels.MapsToNCHW(r.pool, r.numExamples, s.C, s.numPixels(), x, y)
 	}
 }

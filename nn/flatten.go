@@ -30,12 +30,12 @@ func (f flattenOp) receptiveWindowAndStride() (Sides, Sides) {
 // aliases x, which happens only if both layouts are the same.
 func (f flattenOp) forward(r *runContext, x, y kernels.Maps) {
 	if !startAtSameAddress(x, y) {
-		kernels.MapsToNCHW(r.pool, r.numExamples, f.inShape.C, f.inShape.numPixels(), x, y.V)
+		r.mapsToNCHW(f.inShape, x, y.V)
 	}
 }
 
 func (f flattenOp) backward(r *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil && !startAtSameAddress(gy, gx) {
-		kernels.NCHWToMaps(r.pool, r.numExamples, f.inShape.C, f.inShape.numPixels(), gy.V, gx)
+		r.nchwToMaps(f.inShape, gy.V, gx)
 	}
 }

@@ -53,11 +53,26 @@ func missingKernelsError(node *opNode) error {
 // returns the GPU's copy.
 func (g *gpuPass) operatorFor(node *opNode) operator {
 	switch op := node.op.(type) {
-	case *opChain, *residualOp, stochasticDepthResidualOp, *concatBranchesOp, *auxiliaryClassifierOp:
-		// These only run other operators.
+	case *opChain, *residualOp, stochasticDepthResidualOp, *concatBranchesOp, *auxiliaryClassifierOp, flattenOp:
+		// These only move values or run other operators.
 		return op
 
-		// gpu_conv.go
+	// gpu_conv.go
+	case *convOp:
+		if conv, ok := newGPUConvOp(g, op); ok {
+			if folded, ok := node.forwardOnlyOp.(*convBatchNormOp); ok {
+				node.forwardOnlyOp = newGPUConvBatchNormOp(folded, conv)
+			}
+			return conv
+		}
+	case *int16ConvOp:
+		if conv, ok := newGPUConvOp(g, op.floatConv); ok {
+			return gpuInt16ConvOp{op, conv, gpu.NewIntegerConvolution(conv.geometry)}
+		}
+	case *linearOp:
+		return newGPULinearOp(g, op)
+	case *fullInputConvOp:
+		return gpuFullInputConvOp{op, newGPULinearOp(g, &op.linearOp)}
 
 		// gpu_norm.go
 

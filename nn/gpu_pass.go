@@ -131,6 +131,10 @@ func (g *gpuPass) addMaps(pixels, c int, x, sum kernels.Maps) {
 	gpu.AddMaps(g.stream, pixels, c, x, sum)
 }
 
-func (g *gpuPass) imagesToMaps(n, c, pixels int, x []float32, y kernels.Maps) {
+func (g *gpuPass) nchwToMaps(n, c, pixels int, x []float32, y kernels.Maps) {
 	gpu.NCHWToMaps(g.stream, n, c, pixels, x, y)
+}
+
+func (g *gpuPass) mapsToNCHW(n, c, pixels int, x kernels.Maps, y []float32) {
+	gpu.MapsToNCHW(g.stream, n, c, pixels, x, y)
 }

@@ -62,27 +62,43 @@ func (op *convBatchNormOp) sharePackedWeights(from weightPacker) {
 	op.conv.sharePackedWeights(from.(*convBatchNormOp).conv)
 }
 
-// foldWeightsAndBias folds the batch normalisation into the convolution. It
-// stores the resulting bias in op.foldedBias, and returns the weights
-// multiplied by each output channel's scale. The returned slice is r.scratch.
-func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
+// foldScaleAndBias computes each output channel's scale in op.gammaOverRunningStdDev, and the
+// convolution's resulting bias in op.foldedBias.
+func (op *convBatchNormOp) foldScaleAndBias(r *runContext) {
 	op.foldGammaWithRunningVar(r)
-	weights, bias := op.conv.denseWeights(r.params), op.conv.bias.slice(r.params)
-	mean, shift := op.runningMean.slice(r.params), op.shift.slice(r.params)
-	r.scratch, op.foldedBias = floats.Grown(r.scratch, len(weights)), floats.Grown(op.foldedBias, op.geometry.C)
-	size := len(weights) / op.geometry.C
+	bias, mean, shift := op.conv.bias.slice(r.params), op.runningMean.slice(r.params), op.shift.slice(r.params)
+	op.foldedBias = floats.Grown(op.foldedBias, op.geometry.C)
 	for c, factor := range op.gammaOverRunningStdDev {
-		scaled := r.scratch[c*size:][:size]
-		for i, w := range weights[c*size:][:size] {
-			scaled[i] = factor * w
-		}
 		offset := -mean[c]
 		if bias != nil {
 			offset += bias[c]
 		}
 		op.foldedBias[c] = float32(factor*offset) + shift[c]
 	}
+}
+
+// foldWeightsAndBias folds the batch normalisation into the convolution. It
+// stores the resulting bias in op.foldedBias, and returns the weights
+// multiplied by each output channel's scale. The returned slice is r.scratch.
+func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
+	op.foldScaleAndBias(r)
+	weights := op.conv.denseWeights(r.params)
+	r.scratch = floats.Grown(r.scratch, len(weights))
+	size := len(weights) / op.geometry.C
+	for c, factor := range op.gammaOverRunningStdDev {
+		scaled := r.scratch[c*size:][:size]
+		for i, w := range weights[c*size:][:size] {
+			scaled[i] = factor * w
+		}
+	}
 	return r.scratch
+}
+
+// splitEpilogue reports whether the convolution's own ReLU computes the epilogue, and whether the
+// epilogue is more than the convolution can compute in that way.
+func (op *convBatchNormOp) splitEpilogue() (relu, finishes bool) {
+	relu = op.activation.Kind == kernels.FusedReLU && !op.addsShortcut
+	return relu, op.addsShortcut || !relu && op.activation.Kind != kernels.FusedIdentity
 }
 
 // forward runs the folded convolution and its epilogue. It always stores the
@@ -91,8 +107,7 @@ func (op *convBatchNormOp) foldWeightsAndBias(r *runContext) []float32 {
 func (op *convBatchNormOp) forward(r *runContext, x, y kernels.Maps) {
 	plan, in := op.conv.kernelPlan, deferredOrStoredMaps(op.conv.deferredInput, x)
 	op.deferredOutput = kernels.Source{Maps: y}
-	relu := op.activation.Kind == kernels.FusedReLU && !op.addsShortcut
-	finishes := op.addsShortcut || !relu && op.activation.Kind != kernels.FusedIdentity
+	relu, finishes := op.splitEpilogue()
 	if finishes && in.Stored() && plan.Fuses(op.activation) {
 		plan.ForwardFused(r.pool, r.numExamples, in.Maps, op.foldedBias, op.activation, op.shortcut, y)
 		return

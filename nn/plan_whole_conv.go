@@ -53,18 +53,29 @@ func (op *fullInputConvOp) memoryBytes(microBatchOffsets []int) (packedBytes, ac
 }
 
 func (op *fullInputConvOp) forward(r *runContext, x, y kernels.Maps) {
+	op.linearOp.forward(r, op.flatten(r, x), y)
+}
+
+// flatten stores the input x as vectors in op.flatInput, and returns them.
+func (op *fullInputConvOp) flatten(r *runContext, x kernels.Maps) kernels.Maps {
 	op.flatInput = r.mapsInBuffer(&op.flatInputBuffer, flattenOp{op.inShape}.outShape())
-	kernels.MapsToNCHW(r.pool, r.numExamples, op.inShape.C, op.inShape.numPixels(), x, op.flatInput.V)
-	op.linearOp.forward(r, op.flatInput, y)
+	r.mapsToNCHW(op.inShape, x, op.flatInput.V)
+	return op.flatInput
 }
 
 func (op *fullInputConvOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ bool) {
+	op.backwardThrough(&op.linearOp, r, y, gy, gx)
+}
+
+// backwardThrough runs the backward pass with linear, the fully connected layer's operator on the CPU or
+// on a device.
+func (op *fullInputConvOp) backwardThrough(linear operator, r *runContext, y, gy, gx kernels.Maps) {
 	var vector kernels.Maps
 	if op.needsInputGrad {
 		vector = r.mapsInBuffer(&op.flatGradInputBuffer, flattenOp{op.inShape}.outShape())
 	}
-	op.linearOp.backward(r, op.flatInput, y, gy, vector, false)
+	linear.backward(r, op.flatInput, y, gy, vector, false)
 	if op.needsInputGrad {
-		kernels.NCHWToMaps(r.pool, r.numExamples, op.inShape.C, op.inShape.numPixels(), vector.V, gx)
+		r.nchwToMaps(op.inShape, vector.V, gx)
 	}
 }

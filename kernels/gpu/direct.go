@@ -76,7 +76,7 @@ func (c *correlations) backwardData(s *Stream, n int, gy, gx Maps, add bool) {
 		reached += c.phases[i].patches.pixelsPerExample()
 	}
 	if pixels := c.shape.H * c.shape.W; reached < pixels && !add {
-		clearMaps(s, n*pixels, c.shape.C, gx)
+		ClearMaps(s, n*pixels, c.shape.C, gx)
 	}
 	for i := range c.phases {
 		c.correlate(s, &c.phases[i], n, gy, epilogue{accumulates: add}, gx)
