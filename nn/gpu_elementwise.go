@@ -5,7 +5,7 @@ import (
 	"convoy/kernels/gpu"
 )
 
-// This file has the GPU's operators for activations, residual additions and dropout.
+// This file has the GPU's operators for activations, residual additions, dropout and squeeze-and-excitation.
 
 type gpuActivationOp struct {
 	*activationOp
@@ -60,5 +60,59 @@ func (op *gpuDropoutOp) forward(r *runContext, x, y kernels.Maps) {
 func (op *gpuDropoutOp) backward(_ *runContext, _, _, gy, gx kernels.Maps, _ bool) {
 	if gx.V != nil {
 		gpu.Dropout(op.g.stream, op.rate, op.uploadedMask, gy.V, gx.V)
+	}
+}
+
+// gpuStructuredDropoutOp draws its factors on the CPU, and applies them on the GPU.
+type gpuStructuredDropoutOp struct {
+	*structuredDropoutOp
+	g                   *gpuPass
+	plan                *gpu.Gate
+	uploadedMultipliers []float32
+}
+
+func newGPUStructuredDropoutOp(g *gpuPass, op *structuredDropoutOp) *gpuStructuredDropoutOp {
+	return &gpuStructuredDropoutOp{structuredDropoutOp: op, g: g, plan: gpu.NewGate(op.outputShape.C, op.outputShape.numPixels())}
+}
+
+func (op *gpuStructuredDropoutOp) forward(r *runContext, x, y kernels.Maps) {
+	op.drawAllMultipliers(r)
+	op.plan.Forward(op.g.stream, gpu.Store(op.g.stream, &op.uploadedMultipliers, op.channelMultipliers), op.activation, x, op.shortcut, y)
+}
+
+func (op *gpuStructuredDropoutOp) backward(_ *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
+	if op.activation.Kind != kernels.FusedIdentity {
+		op.plan.BackwardFactors(op.g.stream, op.uploadedMultipliers, op.activation, x, op.shortcut, gy, nil)
+	}
+	if gx.V != nil {
+		op.plan.BackwardData(op.g.stream, op.uploadedMultipliers, nil, gy, gx, accumulate)
+	}
+}
+
+type gpuSqueezeExciteOp struct {
+	*squeezeExciteOp
+	g    *gpuPass
+	plan *gpu.Gate
+}
+
+func newGPUSqueezeExciteOp(g *gpuPass, op *squeezeExciteOp) gpuSqueezeExciteOp {
+	return gpuSqueezeExciteOp{op, g, gpu.NewGate(op.outputShape.C, op.outputShape.numPixels())}
+}
+
+func (op gpuSqueezeExciteOp) forward(r *runContext, x, y kernels.Maps) {
+	means, factors := op.perChannelMaps(r, &op.channelMeans), op.perChannelMaps(r, &op.channelScales)
+	op.plan.Means(op.g.stream, x, means.V)
+	op.excitation.forward(r, means, factors)
+	op.plan.Forward(op.g.stream, factors.V, op.activation, x, op.shortcut, y)
+}
+
+func (op gpuSqueezeExciteOp) backward(r *runContext, x, _, gy, gx kernels.Maps, accumulate bool) {
+	means, factors := op.perChannelMaps(r, &op.channelMeans), op.perChannelMaps(r, &op.channelScales)
+	gmeans, gfactors := op.perChannelMaps(r, &op.gradChannelMeans), op.perChannelMaps(r, &op.gradChannelScales)
+	op.plan.BackwardFactors(op.g.stream, factors.V, op.activation, x, op.shortcut, gy, gfactors.V)
+	op.excitation.backward(r, means, factors, gfactors, gmeans, false)
+	if gx.V != nil && op.excitation.needsInputGrad {
+		gpu.Divide(op.g.stream, gmeans.V, gmeans.V, float32(op.outputShape.numPixels()))
+		op.plan.BackwardData(op.g.stream, factors.V, gmeans.V, gy, gx, accumulate)
 	}
 }

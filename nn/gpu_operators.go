@@ -75,6 +75,12 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		return gpuFullInputConvOp{op, newGPULinearOp(g, &op.linearOp)}
 
 		// gpu_norm.go
+	case *batchNormOp:
+		return newGPUBatchNormOp(g, op)
+	case *batchOrGroupNormOp:
+		return newGPUBatchOrGroupNormOp(g, op)
+	case *layerScaleOp:
+		return newGPULayerScaleOp(g, op)
 
 	// gpu_elementwise.go
 	case *activationOp:
@@ -83,6 +89,10 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		return newGPUConstantScaleOp(g, op)
 	case *dropoutOp:
 		return &gpuDropoutOp{dropoutOp: op, g: g}
+	case *structuredDropoutOp:
+		return newGPUStructuredDropoutOp(g, op)
+	case *squeezeExciteOp:
+		return newGPUSqueezeExciteOp(g, op)
 
 		// gpu_pool.go
 	case *maxPoolOp:

@@ -68,9 +68,13 @@ func (s *layerScaleOp) memoryBytes(microBatchOffsets []int) (packedBytes, activa
 	return s.backwardPlan.Bytes(microBatchOffsets), 0
 }
 
+func (s *layerScaleOp) allocateConstants() {
+	s.zeros, s.ones = make([]float32, s.outputShape.C), slices.Repeat([]float32{1}, s.outputShape.C)
+}
+
 func (s *layerScaleOp) prepareWeights(r *runContext) {
 	if s.zeros == nil {
-		s.zeros, s.ones = make([]float32, s.outputShape.C), slices.Repeat([]float32{1}, s.outputShape.C)
+		s.allocateConstants()
 	}
 	s.kernelPlan.Set(s.zeros, s.gamma.slice(r.params), s.zeros)
 }

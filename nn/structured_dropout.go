@@ -3,6 +3,7 @@ package nn
 import (
 	"fmt"
 
+	"convoy/internal/numeric/floats"
 	"convoy/internal/numeric/rng"
 	"convoy/kernels"
 )
@@ -65,12 +66,17 @@ func (d *structuredDropoutOp) drawMultipliers(r *runContext, example int, factor
 	}
 }
 
-func (d *structuredDropoutOp) forward(r *runContext, x, y kernels.Maps) {
+// drawAllMultipliers draws the factors of all examples into d.channelMultipliers.
+func (d *structuredDropoutOp) drawAllMultipliers(r *runContext) {
 	pixel := Shape{d.outputShape.C, 1, 1}
-	d.channelMultipliers = r.mapsInBuffer(&d.channelMultipliers, pixel).V
+	d.channelMultipliers = floats.Grown(d.channelMultipliers, r.numExamples*pixel.C)
 	for i := range r.numExamples {
 		d.drawMultipliers(r, i, sliceForExample(d.channelMultipliers, i, pixel))
 	}
+}
+
+func (d *structuredDropoutOp) forward(r *runContext, x, y kernels.Maps) {
+	d.drawAllMultipliers(r)
 	d.kernelPlan.Forward(r.pool, d.channelMultipliers, d.activation, x, d.shortcut, y)
 }
 

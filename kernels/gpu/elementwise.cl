@@ -26,3 +26,5 @@ INLINE void dropout(int i, float scale, global const uchar *keep, global const f
   const float scaled = x[i] * scale;
   y[i] = keep[i] ? scaled : 0.f;
 }
+
+INLINE void divideValues(int i, global const float *x, global float *y, float n) { y[i] = x[i] / n; }

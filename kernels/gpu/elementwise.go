@@ -27,3 +27,8 @@ func ReLUBackward(s *Stream, pixels, c int, y, gy, gx Maps) {
 func Dropout(s *Stream, rate float32, keep []uint8, x, y []float32) {
 	s.forEach("elementwise.dropout", len(x), 1/(1-rate), keep, x, y)
 }
+
+// Divide computes y[i] = x[i]/n. y may be the same memory as x.
+func Divide(s *Stream, x, y []float32, n float32) {
+	s.forEach("elementwise.divideValues", len(x), x, y, n)
+}
