@@ -108,9 +108,13 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 
 		// gpu_transformer.go
 	case *layerNormOp:
-		return g.newLayerNormOp(op)
+		return newGPULayerNormOp(g, op)
 	case *positionEmbeddingOp:
-		return g.newPositionEmbeddingOp(op)
+		return newGPUPositionEmbeddingOp(g, op)
+	case *attentionOp:
+		return newGPUAttentionOp(g, op)
+	case *standardizedLinearOp:
+		return newGPUStandardizedLinearOp(g, op)
 	case *classAndMeanTokenOp:
 		return gpuClassAndMeanTokenOp{op, g.stream}
 	}

@@ -13,7 +13,7 @@ type gpuLayerNormOp struct {
 	plan *gpu.LayerNormalisation
 }
 
-func (g *gpuPass) newLayerNormOp(n *layerNormOp) operator {
+func newGPULayerNormOp(g *gpuPass, n *layerNormOp) gpuLayerNormOp {
 	return gpuLayerNormOp{n, g, gpu.NewLayerNormalisation(n.shape.C, n.epsilon)}
 }
 
@@ -34,7 +34,7 @@ type gpuPositionEmbeddingOp struct {
 	plan   *gpu.Positions
 }
 
-func (g *gpuPass) newPositionEmbeddingOp(e *positionEmbeddingOp) operator {
+func newGPUPositionEmbeddingOp(g *gpuPass, e *positionEmbeddingOp) gpuPositionEmbeddingOp {
 	return gpuPositionEmbeddingOp{e, g.stream, gpu.NewPositions(e.patchGrid.C, e.patchGrid.H, e.patchGrid.W, e.learnedGridSide)}
 }
 
@@ -83,5 +83,58 @@ func (t gpuClassAndMeanTokenOp) backward(r *runContext, _, _, gy, gx kernels.Map
 		// The pooling writes zeros to the class tokens that it skips, so it must come first.
 		gpu.AvgPoolBackward(t.stream, t.batchGeometry(r.numExamples), 1, gy.Window(t.inShape.C), mapsStartingAtPixel(gx, 1), false)
 		gpu.CopyMaps(t.stream, r.numExamples, t.inShape.C, gy, t.classTokens(gx))
+	}
+}
+
+type gpuAttentionOp struct {
+	*attentionOp
+	stream *gpu.Stream
+	plan   *gpu.Attention
+}
+
+func newGPUAttentionOp(g *gpuPass, a *attentionOp) gpuAttentionOp {
+	return gpuAttentionOp{a, g.stream, gpu.NewAttention(a.shape.numPixels(), a.heads, a.shape.C/a.heads)}
+}
+
+func (a gpuAttentionOp) forward(r *runContext, x, y kernels.Maps) {
+	a.plan.Forward(a.stream, r.numExamples, x, y)
+}
+
+func (a gpuAttentionOp) backward(r *runContext, x, _, gy, gx kernels.Maps, _ bool) {
+	if gx.V != nil {
+		a.plan.Backward(a.stream, r.numExamples, x, gy, gx)
+	}
+}
+
+type gpuStandardizedLinearOp struct {
+	*standardizedLinearOp
+	pass            *gpuPass
+	gpuLinear       gpuLinearOp
+	standardisation *gpu.Channelwise
+}
+
+func newGPUStandardizedLinearOp(g *gpuPass, s *standardizedLinearOp) gpuStandardizedLinearOp {
+	return gpuStandardizedLinearOp{s, g, newGPULinearOp(g, s.linear), gpu.NewChannelwise(s.linear.geometry.I, 1)}
+}
+
+// prepareWeights packs no weights, because the GPU's fully connected layer reads them in place.
+func (s gpuStandardizedLinearOp) prepareWeights(r *runContext) {
+	mean, scale, shift := s.standardisationCoefficients(r)
+	s.standardisation.Set(s.pass.stream, mean, scale, shift)
+}
+
+func (s gpuStandardizedLinearOp) forward(r *runContext, x, y kernels.Maps) {
+	s.standardisation.Forward(s.pass.stream, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, s.standardisedInputMaps(r))
+	s.gpuLinear.forward(r, s.standardisedInputMaps(r), y)
+}
+
+func (s gpuStandardizedLinearOp) backward(r *runContext, x, y, gy, gx kernels.Maps, _ bool) {
+	if !s.inputMean.frozen {
+		mean, variance := s.pass.param(s.inputMean), s.pass.param(s.inputVariance)
+		gpu.InputStatistics(s.pass.stream, r.microBatchOffsets, mean, variance, x, r.paramGrad(s.inputMean), r.paramGrad(s.inputVariance))
+	}
+	s.gpuLinear.backward(r, s.standardisedInputMaps(r), y, gy, gx, false)
+	if s.linear.needsInputGrad {
+		s.standardisation.Backward(s.pass.stream, r.numExamples, kernels.FusedActivation{}, x, kernels.Maps{}, gx, gx, false)
 	}
 }

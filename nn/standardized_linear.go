@@ -91,11 +91,16 @@ func (s *standardizedLinearOp) memoryBytes(microBatchOffsets []int) (packedBytes
 
 func (s *standardizedLinearOp) prepareWeights(r *runContext) {
 	s.linear.prepareWeights(r)
+	s.standardisationKernel.Set(s.standardisationCoefficients(r))
+}
+
+// standardisationCoefficients returns the vectors with which (x − mean)·scale + shift standardises the inputs.
+func (s *standardizedLinearOp) standardisationCoefficients(r *runContext) (mean, scale, shift []float32) {
 	s.inverseStdDevs, s.zeroShifts = floats.Grown(s.inverseStdDevs, s.linear.geometry.I), floats.Grown(s.zeroShifts, s.linear.geometry.I)
 	for i, variance := range s.inputVariance.slice(r.params) {
 		s.inverseStdDevs[i], s.zeroShifts[i] = inverseStdDev(variance), 0
 	}
-	s.standardisationKernel.Set(s.inputMean.slice(r.params), s.inverseStdDevs, s.zeroShifts)
+	return s.inputMean.slice(r.params), s.inverseStdDevs, s.zeroShifts
 }
 
 func (s *standardizedLinearOp) standardisedInputMaps(r *runContext) kernels.Maps {

@@ -44,6 +44,8 @@ func programSource(file string) string {
 // CPU's kernels, so that no coefficient is written twice.
 func sourceText(name string) string {
 	switch name {
+	case "attention constants":
+		return macros(attentionConstants())
 	case "layernorm constants":
 		return macros(layerNormConstants())
 	case "pooling constants":

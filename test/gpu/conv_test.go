@@ -11,8 +11,16 @@ var stem = nn.Conv{Out: 32, Kernel: 3, Stride: 2, Pad: 1}
 
 // plainNet has direct and Winograd convolutions, and a fully connected layer whose gradient is sent as factors.
 var plainNet = netCase{name: "plain", in: nn.Shape{C: 3, H: 15, W: 14}, layers: nn.Chain{
-	stem, nn.ReLU{}, nn.Conv{Out: 17, Kernel: 3, Pad: 1}, nn.ReLU{}, nn.MaxPool{Kernel: 2},
-	nn.Flatten{}, nn.Linear{Out: 400}, nn.ReLU{}, nn.Dropout{Rate: 0.5}, nn.Linear{Out: 5},
+	stem,
+	nn.ReLU{},
+	nn.Conv{Out: 17, Kernel: 3, Pad: 1},
+	nn.ReLU{},
+	nn.MaxPool{Kernel: 2},
+	nn.Flatten{},
+	nn.Linear{Out: 400},
+	nn.ReLU{},
+	nn.Dropout{Rate: 0.5},
+	nn.Linear{Out: 5},
 }}
 
 func TestConvolutionalNetworks(t *testing.T) {

@@ -8,7 +8,7 @@
 // al., "FlashAttention", 2022.
 //
 // Summation order: sums over the channels of a head and over the keys are cut evenly into as few K blocks
-// of at most 256 products as possible. Sums over the queries are cut after every queriesPerBackwardStrip
+// of at most 256 products as possible. Sums over the queries are cut after every QueriesPerBackwardStrip
 // queries. The sums within the softmax run over the keys without a cut.
 //
 // Start with Plan.Forward. To run the tests: go test ./kernels -run Attention
@@ -23,9 +23,9 @@ import (
 	"convoy/kernels/internal/tensor"
 )
 
-// queriesPerBackwardStrip is how many queries the backward pass processes at a time. It sets the summation
+// QueriesPerBackwardStrip is how many queries the backward pass processes at a time. It sets the summation
 // order of the key and value gradients, so changing it changes the results' bits.
-const queriesPerBackwardStrip = 64
+const QueriesPerBackwardStrip = 64
 
 // A token's input channels consist of three parts in this order: the queries, the keys and the values.
 const (
@@ -64,7 +64,7 @@ func (a *Plan) Forward(p *threads.Pool, numExamples int, x, y tensor.Maps) {
 }
 
 func (a *Plan) Backward(p *threads.Pool, numExamples int, x, gy, gx tensor.Maps) {
-	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), queriesPerBackwardStrip, x, gy, gx
+	a.gemm, a.queriesPerStrip, a.x, a.gy, a.gx = gemm.Active(), QueriesPerBackwardStrip, x, gy, gx
 	p.Reserve(a.scratchFloats(3))
 	p.Run(numExamples*a.heads, (*backwardJob)(a))
 	a.x, a.gy, a.gx = tensor.Maps{}, tensor.Maps{}, tensor.Maps{}
@@ -83,7 +83,8 @@ func (a *Plan) headQKVView(m tensor.Maps, head, part int) tensor.Maps {
 	return m.FromPixel(head / a.heads * a.tokens).ChannelWindow((part*a.heads + head%a.heads) * a.headDim)
 }
 
-func (a *Plan) softmaxScale() float32 { return float32(1 / math.Sqrt(float64(a.headDim))) }
+// SoftmaxScale returns the factor of the scores for heads with headDim channels.
+func SoftmaxScale(headDim int) float32 { return float32(1 / math.Sqrt(float64(headDim))) }
 
 // A forwardJob is the thread pool job of the attention's forward pass. Each task computes the outputs
 // for a range of one head's queries.
@@ -106,7 +107,7 @@ func (j *forwardJob) Do(th *threads.Thread, task int) {
 // [key][query].
 func (a *Plan) attentionWeights(w *gemm.Workspace, k gemm.Matrix, q tensor.Maps, n int) gemm.Matrix {
 	s := w.Product(k, w.PackTransposedPanels(q, n, a.headDim))
-	runSoftmaxLoop(w.Thread, softmaxLoops.Active().softmax, s, s, a.softmaxScale())
+	runSoftmaxLoop(w.Thread, softmaxLoops.Active().softmax, s, s, SoftmaxScale(a.headDim))
 	return s
 }
 
@@ -125,7 +126,7 @@ func (j *backwardJob) Do(th *threads.Thread, head int) {
 		q, gy := a.headQKVView(a.x, head, qkvIndexQuery).FromPixel(low), a.headQKVView(a.gy, head, 0).FromPixel(low)
 		weights := a.attentionWeights(&w, k, q, n)
 		scores := w.Product(v, w.PackTransposedPanels(gy, n, a.headDim)) // the softmax's output gradient, then in place its input gradient
-		runSoftmaxLoop(th, softmaxLoops.Active().softmaxGradient, weights, scores, a.softmaxScale())
+		runSoftmaxLoop(th, softmaxLoops.Active().softmaxGradient, weights, scores, SoftmaxScale(a.headDim))
 		w.Product(scores.Transposed(n), keyPanels).CopyTo(a.headQKVView(a.gx, head, qkvIndexQuery).FromPixel(low), n, a.headDim)
 		w.Multiply(gk, scores, w.PackPanels(q, n, a.headDim), low > 0)
 		w.Multiply(gv, weights, w.PackPanels(gy, n, a.headDim), low > 0)

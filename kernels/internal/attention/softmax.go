@@ -41,10 +41,10 @@ func runSoftmaxLoop(th *threads.Thread, loop func(*softmaxColumns), weights, sco
 	*a = softmaxColumns{}
 }
 
-// minSoftmaxExponent is the lower clamp for a scaled attention score, after the maximum is subtracted.
+// MinSoftmaxExponent is the lower clamp for a scaled attention score, after the maximum is subtracted.
 // Smaller attention weights would change no sum. But their products would be subnormal, which some
 // processors compute slowly.
-const minSoftmaxExponent = -40
+const MinSoftmaxExponent = -40
 
 // forward is the portable reference for the assembly loop that computes the softmax of each column.
 func (a *softmaxColumns) forward() {
@@ -59,8 +59,8 @@ func (a *softmaxColumns) forward() {
 		for r := range a.numKeys {
 			s := isa.Float32At(a.scores, r*a.rowStride, c)
 			u := float32((*s - largest) * a.scoreScale)
-			if minSoftmaxExponent > u {
-				u = minSoftmaxExponent
+			if MinSoftmaxExponent > u {
+				u = MinSoftmaxExponent
 			}
 			scale, p := elementwise.ExpAsPowerOfTwoAndExpm1(u)
 			*s = isa.FMA(p, scale, scale)
