@@ -26,14 +26,16 @@ INLINE Column columnOf(int queries, divisor tokens) {
 // The loads of an ordered sum do not depend on each other, so unrolling lets them overlap.
 #define FOR_ALL_KEYS(key, column) _Pragma("unroll 16") for (int key = 0; key < (column).keys; key++)
 
+INLINE float larger(float largest, float v) { return v > largest ? v : largest; }
+
 // largestScore returns the maximum of the query's scores. Its order changes no weight: with a NaN, all weights
 // are NaN anyway, and zeros of both signs have the same exponential.
 INLINE float largestScore(Column c, global const float *scores, local float *exchange) {
   float largest = -INFINITY;
-  FOR_EACH_KEY_OF_LANE(key, c) largest = fmax(largest, AT_KEY(scores, c, key));
+  FOR_EACH_KEY_OF_LANE(key, c) largest = larger(largest, AT_KEY(scores, c, key));
   exchange[get_local_id(0)] = largest;
   barrier(CLK_LOCAL_MEM_FENCE);
-  UNROLL for (int lane = 0; lane < KEY_LANES; lane++) largest = fmax(largest, exchange[lane * QUERIES_PER_GROUP + c.queryInGroup]);
+  UNROLL for (int lane = 0; lane < KEY_LANES; lane++) largest = larger(largest, exchange[lane * QUERIES_PER_GROUP + c.queryInGroup]);
   return largest;
 }
 

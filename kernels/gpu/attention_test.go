@@ -11,8 +11,11 @@ func TestAttentionMatchesTheCPU(t *testing.T) {
 	forEachSeed(t, func(c *comparison) {
 		n, tokens, heads, depth := c.between(1, 2), c.size(1, 40), c.between(1, 3), c.size(1, 64)
 		switch c.between(0, 5) {
-		case 0: // several K blocks of keys and of queries
-			tokens, heads, depth = c.size(9, 330), 1, c.between(1, 8)
+		case 0: // several K blocks of queries, and unless the shapes must be small, of keys
+			tokens, heads, depth = 257+c.between(0, 70), 1, c.between(1, 8)
+			if *small {
+				n, tokens = 1, 65
+			}
 		case 1: // several K blocks of channels
 			tokens, depth = c.between(1, 9), c.size(1, 600)
 		}

@@ -22,8 +22,8 @@ INLINE float sumOfLanes(float partialSum, local float *exchange) {
   float sums[LANES];
   UNROLL for (int i = 0; i < LANES; i++) sums[i] = exchange[get_local_id(0) / LANES * LANES + i];
   barrier(CLK_LOCAL_MEM_FENCE);
-  UNROLL for (int distance = LANES / 2; distance > 0; distance /= 2) {
-    UNROLL for (int i = 0; i < LANES / 2; i++) if (i < distance) sums[i] += sums[distance + i];
+  UNROLL for (int width = LANES / 2; width > 0; width /= 2) {
+    UNROLL for (int i = 0; i < LANES / 2; i++) if (i < width) sums[i] += sums[width + i];
   }
   return sums[0];
 }
