@@ -1,6 +1,8 @@
 package gpu
 
 // columnSums are the two sums of one column: that of some values, and that of their products with x − mean.
+//
+//lint:ignore U1000 only the kernels access the fields
 type columnSums struct{ sum, productSum float32 }
 
 // sumMoments returns the sums of d and d² for each column of l.forSums. d is x minus an estimate of the span's

@@ -23,6 +23,8 @@ type Normalisation struct {
 
 // channelStats are the float64 values of one span and channel. With d = x − mean, the sums are Σ d and Σ d²
 // after the forward pass, and Σ g and Σ g·d after the backward pass. variance is biased.
+//
+//lint:ignore U1000 only the kernels access the fields
 type channelStats struct{ sum, productSum, variance, invStdDev float64 }
 
 // NewNormalisation plans the normalisation shape.
