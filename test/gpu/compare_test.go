@@ -56,17 +56,27 @@ type result struct {
 	values []float32
 }
 
-// allResults runs every kind of call of a network on seeded inputs, with other parameters in each round.
-func allResults(t *testing.T, net *nn.Net) (results []result) {
-	pool, random := kernels.NewPool(2), rand.New(rand.NewPCG(3, 4))
-	defer pool.Close()
+func newPool(t *testing.T) *kernels.Pool {
+	pool := kernels.NewPool(2)
+	t.Cleanup(pool.Close)
+	return pool
+}
+
+// allResults returns the results of one micro-batch, and of uneven ones.
+func allResults(t *testing.T, net *nn.Net) []result {
+	return resultsOfBatches(t, net, []int{0, 3}, []int{0, 2, 2, 3, 6})
+}
+
+// resultsOfBatches runs every kind of call of a network on seeded inputs, with other parameters for each batch.
+func resultsOfBatches(t *testing.T, net *nn.Net, cutsOfBatches ...[]int) (results []result) {
+	pool, random := newPool(t), rand.New(rand.NewPCG(3, 4))
 	add := func(name string, values ...float32) { results = append(results, result{name, slices.Clone(values)}) }
 	addSums := func(name string, s nn.Sums) {
 		bits := math.Float64bits(s.Loss)
 		add(name, float32(bits>>44), float32(bits>>22&(1<<22-1)), float32(bits&(1<<22-1)), float32(s.Correct), float32(s.Top5), float32(s.Examples))
 	}
 	pass, views := net.NewPass(pool), nn.Views{Flip: true}
-	for round, cuts := range [][]int{{0, 3}, {0, 2, 2, 3, 6}} {
+	for round, cuts := range cutsOfBatches {
 		params, b := randomParams(net, random), randomBatch(net, cuts, random)
 		n := len(b.Labels)
 		grad := make([]float32, net.NumParams())
