@@ -87,12 +87,15 @@ func (a *gpuAccelerator) run(p *Pass, check selfCheck, compute func(g *gpuPass),
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for {
+		hadBuffers, wasChecked := d.passByStream[a.stream] != nil, a.checked[check]
 		err := a.tryToRun(p, check, compute)
 		if err == nil || errors.Is(err, errNotFinite) {
 			return err == nil
 		}
 		d.release(a.stream)
-		if errors.Is(err, gpu.ErrOutOfMemory) && (d.releaseAll() || a.checked[check] && shrink()) {
+		// Buffers of other calls and of the self-check were in the way, so the same call may fit without them.
+		hasMoreRoom := d.releaseAll() || hadBuffers || a.checked[check] != wasChecked
+		if errors.Is(err, gpu.ErrOutOfMemory) && (hasMoreRoom || wasChecked && shrink()) {
 			continue
 		}
 		a.net.placement.leave(err)

@@ -50,6 +50,7 @@ type machine struct {
 	seeds     string
 	parallel  int
 	programs  string
+	device    string
 	given     failpoint.Speed // of simulated machines; zero: it is measured
 	others    []float64       // cores that other processes used, for each call of the current subject
 }

@@ -40,7 +40,7 @@ func parts() []part {
 		stepsPart(), mixedStepsPart(), inferencePart(), int16InferencePart(), int16AnswersPart(), twoCoresPart(), manyCoresPart(), firstRunPart(),
 		drawnNetworksPart(),
 		recoveryPart(), ddpPart(), replicasPart(), keysPart(), simulationPart(), wholeJobPart(),
-		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), roundsPart(), phasesPart(), unequalPart(), historiesPart(),
+		roundingPart(), gradientsPart(), accuracyPart(), mixedAccuracyPart(), roundsPart(), phasesPart(), unequalPart(), historiesPart(), gpuStepsPart(),
 	}
 }
 
@@ -55,6 +55,7 @@ func main() {
 	flag.Var(&m.given, "speed", "for phases: a photo's `times` of forward pass and training, such as 12.4ms:36.8ms (default 10ms:30.7ms)")
 	flag.StringVar(&m.seeds, "seeds", "", "for unequal and histories: the clusters, such as 7 or 1-4,9 (default 1-30 and 1-10)")
 	flag.IntVar(&m.parallel, "parallel", 6, "for unequal and histories: how many clusters run at the same time")
+	flag.StringVar(&m.device, "device", "gpu", "for gpu-steps: Convoy's device, which must be the GPU that PyTorch uses")
 	flag.Parse()
 	coordinator, worker = programsIn(m.programs)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A resident is a running torch/bench_resident.py or torch/int8.py. It imports and compiles once, and
+// A resident is a running torch/bench_resident.py, torch/gpu_step.py or torch/int8.py. It imports and compiles once, and
 // sleeps between requests. If it did not, it would count as another process while Convoy is measured.
 type resident struct {
 	process  *exec.Cmd

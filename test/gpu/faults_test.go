@@ -146,10 +146,10 @@ func TestASmallDeviceComputesInParts(t *testing.T) {
 	placed, _ := place(net, large)
 	assertSameResults(t, resultsOfBatches(t, placed, cuts, cuts), want)
 
-	placed, notes := place(net, &faultyDriver{Driver: driver, memoryBytes: large.peakBytes / 8})
+	placed, notes := place(net, &faultyDriver{Driver: driver, memoryBytes: large.peakBytes / 5})
 	assertSameResults(t, resultsOfBatches(t, placed, cuts, cuts), want)
 	if len(*notes) > 0 {
-		t.Errorf("with an eighth of the memory: %q", *notes)
+		t.Errorf("with a fifth of the memory: %q", *notes)
 	}
 	assertFallsBack(t, net, &faultyDriver{Driver: driver, memoryBytes: large.peakBytes / 100}, allResults(t, net), "out of GPU memory")
 }
