@@ -12,6 +12,8 @@ ENGINE := $$(timeout 20 docker version >/dev/null 2>&1 || echo tools/engine.sh)
 QEMU ?= $(shell command -v qemu-aarch64-static || command -v qemu-aarch64)
 SYSTEMS := linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64 windows-arm64
 ARCHES := amd64 arm64
+# Linux has a second wheel, with static programs, for musl.
+WHEELS = $(SYSTEMS) $(patsubst linux-%,musl-%,$(filter linux-%,$(SYSTEMS)))
 FUZZTIME ?= 10s
 SEEDS ?= 10000
 FIRST ?= 1
@@ -29,8 +31,9 @@ count = $$(( ($(SEEDS) + $(SHARES) - 1) / $(SHARES) ))
 first = $$(( $(FIRST) + $(SHARE) * $(count) ))
 
 # Tests and linters use Go's default flags, so they share the build cache with a plain
-# `go test ./...`. Only the programs are compiled differently: static, and without paths.
-STATIC := $(LESS_GC) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
+# `go test ./...`. Only the programs are compiled differently: without cgo, and without paths.
+# On Linux they still link the C library, to load a GPU's driver, unless they have the tag static.
+NO_CGO := $(LESS_GC) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath"
 
 # The race detector and arm64 each need a build of their own. It has no debugging information, and
 # inlines nothing in the large libraries. make fused and make arm64 share theirs.
@@ -69,29 +72,29 @@ RACE := ^./(client|infer|internal/(cluster|coordinator|numeric)|optim|ps|test/st
 PUREGO := ./kernels/... ./internal/data/preprocess ./internal/data/codec ./internal/data/inflate ./internal/data ./internal/data/imagefile ./internal/data/resize
 
 # Packages with files of their own for macOS or Windows.
-NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform
+NATIVE := ./ps ./internal/system/host ./internal/lab/local ./internal/system/platform ./kernels/gpu/opencl
 
 .PHONY: help
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 16
 
 .PHONY: build
-build: ## bin/coordinator and bin/worker, static
-	$(STATIC) go build -o bin/ ./cmd/...
+build: ## bin/coordinator and bin/worker
+	$(NO_CGO) go build -o bin/ ./cmd/...
 
 .PHONY: platforms
-platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each in a folder of bin
+platforms: ## both programs for Linux, macOS and Windows, amd64 and arm64, each in a folder of bin; static, so without GPUs on Linux
 	for system in $(SYSTEMS); do \
-		GOOS=$${system%-*} GOARCH=$${system#*-} $(STATIC) go build -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
+		GOOS=$${system%-*} GOARCH=$${system#*-} $(NO_CGO) go build -tags static -ldflags "-s -w" -o bin/$$system/ ./cmd/... || exit 1; done
 
 .PHONY: dist
 dist: build ## dist: archives, .deb and .rpm for Linux on ARCHES, wheels for SYSTEMS, and their checksums
-	tools/dist.sh "$(ARCHES)" "$(SYSTEMS)"
+	tools/dist.sh "$(ARCHES)" "$(strip $(WHEELS))"
 
 .PHONY: wheels
 wheels: ## bin/wheels: only the Python package's wheels for SYSTEMS
 	rm -rf bin/wheels
-	tools/wheels.sh bin/wheels $(SYSTEMS)
+	tools/wheels.sh bin/wheels $(WHEELS)
 
 .PHONY: reference
 reference: build ## docs/reference: generate commands.md and job-keys.md from the help texts
@@ -170,8 +173,8 @@ vet: ## go vet, for amd64 and arm64
 
 .PHONY: vet-systems
 vet-systems: ## go vet for the packages that have files for macOS or Windows
-	GOOS=darwin GOARCH=arm64 $(STATIC) go vet -tags long $(NATIVE)
-	GOOS=windows $(STATIC) go vet -tags long $(NATIVE)
+	GOOS=darwin GOARCH=arm64 $(NO_CGO) go vet -tags long $(NATIVE)
+	GOOS=windows $(NO_CGO) go vet -tags long $(NATIVE)
 
 .PHONY: lint
 lint: ## staticcheck and errcheck
@@ -225,7 +228,7 @@ fused: selection ## the compiler fuses no product into a sum on arm64, which wou
 
 .PHONY: generated
 generated: ## generated code is what its sources generate
-	$(STATIC) tools/generated.sh
+	$(NO_CGO) tools/generated.sh
 
 .PHONY: manifests
 manifests: build selection bin/helm ## the chart and the files for Kubernetes and systemd fit the API's types and the programs; man pages
@@ -252,14 +255,14 @@ ifeq ($(QEMU),)
 	@echo "# LEFT OUT: the bits on arm64. Install qemu-user-static to test #"
 	@echo "################################################################"
 else
-	TEST_EMULATED=1 $(LEAN) GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -short -timeout 40m -run '^Test' -exec $(QEMU)
+	TEST_EMULATED=1 $(LEAN) GOARCH=arm64 $(CHANGED) -packages "$(ARM64)" $@ $(TEST) -tags static -short -timeout 40m -run '^Test' -exec $(QEMU)
 endif
 
 .PHONY: arm64-all
 arm64-all: ## make fused and make arm64 for the packages with large libraries too; shares the build of make platforms
 	tools/need.sh qemu-aarch64-static:qemu-user-static
-	TEST_LARGE=1 $(MAKE) fused LEAN='$(STATIC)'
-	$(MAKE) arm64 LEAN='$(STATIC)' ARM64="$(ARM64_HEAVY)"
+	TEST_LARGE=1 $(MAKE) fused LEAN='$(NO_CGO)'
+	$(MAKE) arm64 LEAN='$(NO_CGO)' ARM64="$(ARM64_HEAVY)"
 
 .PHONY: avx512
 avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run it after changing the generator

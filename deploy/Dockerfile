@@ -1,5 +1,6 @@
 # The images convoy-coordinator and convoy-worker, which are the targets coordinator and worker.
-# They hold static programs and empty folders. The context is the root of the checkout.
+# They hold static programs, which cannot use a GPU, and empty folders. The context is the root of
+# the checkout.
 # Docker's legacy builder must be able to read this file too, so it has no cache mounts.
 
 # Any image with Go, sh and mkdir. tools/go-image.sh makes one without a registry.
@@ -15,7 +16,7 @@ RUN mkdir -p /out/coordinator /out/worker && cd /out && \
 WORKDIR /src
 COPY . .
 ARG VERSION
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=$VERSION" \
+RUN CGO_ENABLED=0 go build -tags static -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=$VERSION" \
     -o /out/bin/ ./cmd/... ./internal/system/asowner ./internal/system/mksecrets
 
 FROM scratch AS worker

@@ -20,10 +20,12 @@ from packaging.version import Version
 
 TOP = Path(__file__).resolve().parent.parent
 
-# The programs are static, so one wheel serves Linux with glibc and with musl.
+# The programs for Linux link glibc, to load a GPU's driver. Those for musl are static, and cannot use a GPU.
 PLATFORMS = {
-    "linux-amd64": "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
-    "linux-arm64": "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
+    "linux-amd64": "manylinux_2_17_x86_64.manylinux2014_x86_64",
+    "linux-arm64": "manylinux_2_17_aarch64.manylinux2014_aarch64",
+    "musl-amd64": "musllinux_1_1_x86_64",
+    "musl-arm64": "musllinux_1_1_aarch64",
     "darwin-amd64": "macosx_{macos}_0_x86_64",
     "darwin-arm64": "macosx_{macos}_0_arm64",
     "windows-amd64": "win_amd64",
@@ -98,12 +100,19 @@ def find_go() -> tuple[str, str]:
     return go, f"{found[2]}-{found[3]}"
 
 
+def native_system(host: str) -> str:
+    """Returns the system of a wheel for this machine, on which Go runs as host. Linux without glibc counts as musl."""
+    has_glibc = any(tag.startswith("manylinux") for tag in platform_tags())
+    return host if has_glibc else host.replace("linux-", "musl-")
+
+
 def compile_programs(go: str, system: str, folder: Path) -> None:
     """Compiles with the flags of tools/dist.sh, so that both share Go's build cache."""
     goos, _, goarch = system.partition("-")
+    goos, tags = ("linux", "static") if goos == "musl" else (goos, "")
     environment = os.environ | {"CGO_ENABLED": "0", "GOOS": goos, "GOARCH": goarch, "GOWORK": "off"}
     linker = f"-s -w -X convoy/cmd/internal/cli.version=v{release()}"
-    command = [go, "build", "-trimpath", "-buildvcs=false", "-ldflags", linker, "-o", str(folder)]
+    command = [go, "build", f"-tags={tags}", "-trimpath", "-buildvcs=false", "-ldflags", linker, "-o", str(folder)]
     if subprocess.call([*command, "./cmd/coordinator", "./cmd/worker"], cwd=TOP, env=environment) != 0:
         refuse(f"Go could not build the programs for {system}: its message is above")
 
@@ -143,11 +152,12 @@ class ProgramsHook(BuildHookInterface):  # type: ignore[type-arg]
         if other and other not in PLATFORMS:
             refuse(f"CONVOY_BUILD_SYSTEM is {other}: want one of {', '.join(PLATFORMS)}")
         go, host = find_go()
+        system = other or native_system(host)
         self.programs = tempfile.TemporaryDirectory(prefix="convoy-programs-")
         folder = Path(self.programs.name)
-        compile_programs(go, other or host, folder)
+        compile_programs(go, system, folder)
         build_data["shared_scripts"] = {str(program): program.name for program in sorted(folder.iterdir())}
-        build_data["tag"] = f"py3-none-{platform(other or host, folder, native=not other)}"
+        build_data["tag"] = f"py3-none-{platform(system, folder, native=not other)}"
         build_data["pure_python"] = False
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:

@@ -68,7 +68,7 @@ fetch_guest() (
 make_disc() {
 	local root=$work/root disc=$work/disc
 	for package in "${packages[@]}"; do
-		GOOS=linux GOARCH=amd64 CGO_ENABLED=0 GOEXPERIMENT=nogreenteagc go test -vet=off -c -ldflags '-s -w' -o "$root/$package/test" "./$package"
+		GOOS=linux GOARCH=amd64 CGO_ENABLED=0 GOEXPERIMENT=nogreenteagc go test -tags static -vet=off -c -ldflags '-s -w' -o "$root/$package/test" "./$package"
 		[ ! -d "$package/testdata" ] || cp -r "$package/testdata" "$root/$package"
 	done
 	cp -r "$guest" "$disc"

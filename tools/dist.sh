@@ -1,8 +1,8 @@
 #!/bin/bash
 # tools/dist.sh "ARCH..." "SYSTEM..." fills dist with an archive, a .deb and a .rpm for each
-# architecture, a wheel for each system, and their checksums. Called by `make dist` once bin has
-# this machine's programs, which print the help and the completions. Needs GNU tar, and Python
-# for the wheels.
+# architecture, a wheel for each system, and their checksums. A second archive has static programs,
+# which need no C library and cannot use a GPU. Called by `make dist` once bin has this machine's
+# programs, which print the help and the completions. Needs GNU tar, and Python for the wheels.
 set -euo pipefail
 umask 022
 read -ra arches <<<"$1"
@@ -34,13 +34,19 @@ gzip -9n "$share"/man/*/*
 chmod -R u=rwX,go=rX "$TREE"
 chmod go= "$share"/doc/convoy/*.env # their copies get tokens, and keep this mode
 
+# archive ARCH NAME FLAG... builds the programs into the tree with those flags, and packs the tree.
+archive() {
+	CGO_ENABLED=0 GOOS=linux GOARCH=$1 go build "${@:3}" -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
+	find "$TREE" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
+	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |
+		gzip -n >"$work/dist/convoy_${VERSION}_linux_$2.tar.gz"
+}
+
 # The wheels come first, so that a missing Python shows early. For Linux, the loop then only links.
 [ "${#systems[@]}" -eq 0 ] || tools/wheels.sh "$work/dist" "${systems[@]}"
 for arch in "${arches[@]}"; do
-	CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X convoy/cmd/internal/cli.version=v$VERSION" -o "$TREE/bin/" ./cmd/...
-	find "$TREE" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
-	tar --create --directory "$work" --owner 0 --group 0 --numeric-owner --sort name "convoy-$VERSION" |
-		gzip -n >"$work/dist/convoy_${VERSION}_linux_$arch.tar.gz"
+	archive "$arch" "${arch}_static" -tags static
+	archive "$arch" "$arch"
 	for format in deb rpm; do
 		ARCH=$arch go tool -modfile=tools/go.mod nfpm package --config deploy/package/nfpm.yaml --packager "$format" --target "$work/dist" >/dev/null
 	done

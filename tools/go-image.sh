@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 name=${1:?usage: tools/go-image.sh NAME}
 
 # As in deploy/Dockerfile. With -trimpath, compiled packages do not depend on their folders.
-list() { CGO_ENABLED=0 go list -trimpath -deps "$@" ./cmd/... ./internal/system/asowner ./internal/system/mksecrets; }
+list() { CGO_ENABLED=0 go list -tags static -trimpath -deps "$@" ./cmd/... ./internal/system/asowner ./internal/system/mksecrets; }
 goroot=$(go env GOROOT) modules=$(go env GOMODCACHE) cache=$(go env GOCACHE)
 
 files() {

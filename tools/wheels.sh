@@ -1,6 +1,7 @@
 #!/bin/bash
 # tools/wheels.sh FOLDER SYSTEM... builds a wheel of the Python package for each system, such as
-# linux-amd64, and checks its contents. Called by `make dist`, `make wheels` and `make python-test`.
+# linux-amd64 or musl-amd64, and checks its contents.
+# Called by `make dist`, `make wheels` and `make python-test`.
 set -euo pipefail
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)

@@ -115,3 +115,22 @@ def test_a_wheel_needs_the_macos_of_its_programs(tmp_path, system, arch):
 
 def test_a_wheel_for_this_machine_always_installs(tmp_path):
     assert hook.platform("freebsd-riscv64", tmp_path, native=True) in tags.platform_tags()
+
+
+@needs_shell
+@pytest.mark.parametrize(
+    ("accepted", "want_tag", "want_build"),
+    [
+        ("manylinux_2_17_x86_64", "manylinux_2_17_x86_64.manylinux2014_x86_64", "linux -tags="),
+        ("musllinux_1_1_x86_64", "musllinux_1_1_x86_64", "linux -tags=static"),
+    ],
+)
+def test_only_the_programs_for_glibc_link_it(tmp_path, monkeypatch, accepted, want_tag, want_build):
+    monkeypatch.setattr(hook, "platform_tags", lambda: [accepted, "linux_x86_64"])
+    go = tmp_path / "go"
+    go.write_text('#!/bin/sh\necho "$GOOS $2" >"$0.arguments"\n')
+    go.chmod(0o755)
+    system = hook.native_system("linux-amd64")
+    hook.compile_programs(str(go), system, tmp_path)
+    assert (tmp_path / "go.arguments").read_text().strip() == want_build
+    assert hook.platform(system, tmp_path, native=True) == want_tag

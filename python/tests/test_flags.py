@@ -8,6 +8,16 @@ import convoy
 from convoy._flags import arguments, with_published_model
 
 
+class TorchDevice:
+    """Is no text, but prints as one, like torch.device."""
+
+    def __init__(self, name):
+        self.name = name
+
+    def __str__(self):
+        return self.name
+
+
 @pytest.mark.parametrize(
     ("flags", "want"),
     [
@@ -20,6 +30,10 @@ from convoy._flags import arguments, with_published_model
         ({"label_column": ["a,b", "c"]}, ['--label-column=["a,b", "c"]']),
         ({"class_weights": {"é": np.float32(2)}}, ['--class-weights={"é": 2.0}']),
         ({"set": {"notes": "-a, b", "tags": ["x", "y"]}}, ["--set=notes=-a, b", '--set=tags=["x", "y"]']),
+        ({"device": "gpu:1"}, ["--device=gpu:1"]),
+        ({"device": "cuda"}, ["--device=gpu"]),
+        ({"device": TorchDevice("cuda:0")}, ["--device=gpu"]),
+        ({"device": TorchDevice("cpu")}, ["--device=cpu"]),
         ({"set": ["a=1,2", "b=3"]}, ["--set=a=1,2", "--set=b=3"]),
     ],
 )
@@ -62,6 +76,23 @@ def test_low_rank_reaches_the_recipe(photos):
     assert convoy.open(run.path).recipe.low_rank == 8
     with pytest.raises(convoy.BadInput, match="cannot be combined with local_steps"):
         convoy.train(low_rank=8, local_steps=4)
+
+
+def test_the_device_reaches_each_command(photos):
+    run = convoy.train(data=photos, epochs=1, threads=1, resize=28, device=TorchDevice("cpu"))
+    calls = [
+        lambda device: convoy.train(data=photos, device=device),
+        lambda device: run.predict(photos, device=device),
+        lambda device: run.embed(photos, device=device),
+        lambda device: run.evaluate(device=device),
+        lambda device: run.calibrate(device=device),
+        lambda device: convoy.compare(run, run, photos, device=device),
+    ]
+    for call in calls:
+        with pytest.raises(convoy.BadInput, match=r"--device gpu:999: .*the CPU computes the same results"):
+            call("gpu:999")
+    with pytest.raises(convoy.BadInput, match="can differ from CUDA's"):
+        convoy.train(device=TorchDevice("cuda:1"))
 
 
 def test_a_wrong_keyword_gets_the_programs_advice():

@@ -42,7 +42,7 @@ var ulimits = map[string]starter{
 }
 
 // TestTheNeedSufficesUnderUlimit trains on a set that does not fit. Its programs come from a
-// plain `go build`, which links the C library, and so needs more than the static ones of make.
+// plain `go build`, which links the C library, and so needs more than static ones.
 func TestTheNeedSufficesUnderUlimit(t *testing.T) {
 	skip.Large(t)
 	skip.Under(t, skip.Race|skip.Emulation, "it only starts the programs")

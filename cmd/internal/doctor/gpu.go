@@ -5,7 +5,7 @@ import (
 	"convoy/kernels/gpu/opencl"
 )
 
-// GPUs describes the result of opencl.Devices. Every job also runs on the CPU, so a missing or unusable GPU
+// GPUs describes the machine's devices, or says why there are none. Every job also runs on the CPU, so a missing or unusable GPU
 // is neither a problem nor a warning.
 func GPUs(devices []opencl.Device, whyNone error) (all []Finding) {
 	if whyNone != nil {

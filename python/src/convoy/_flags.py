@@ -84,12 +84,20 @@ def typed(flags: Mapping[str, Any], keyword: str, *keys: str) -> str | None:
 def _texts(name: str, value: Any) -> list[str]:
     if name == "set":
         return settings(value)
+    if name == "device":
+        return [_device(value)]
     items = value if isinstance(value, list | tuple) else [value]
     if any(getattr(item, "ndim", 0) > 1 for item in items):
         raise TypeError(f"{name.replace('-', '_')}= takes no array or table: give images as data=(images, labels)")
     if name in _SEPARATORS and isinstance(_plain(value), list | tuple):
         return [_joined(_SEPARATORS[name], _plain(value))]
     return [_text(value)]
+
+
+def _device(value: object) -> str:
+    """Accepts a torch.device, and PyTorch's names of its first GPU. The program refuses its other numbers."""
+    name = str(value)
+    return {"cuda": "gpu", "cuda:0": "gpu", "cpu:0": "cpu"}.get(name, name)
 
 
 def _joined(separator: str, items: Sequence[Any]) -> str:

@@ -128,6 +128,7 @@ class Model:
         """Answers for an image or several, as `model predict` does. The model stays loaded for the next call.
 
         If an image cannot be read, the exception's `result` has the predictions for the others.
+        `device="gpu"` computes the same answers on a GPU, here and in `embed`, `evaluate` and `calibrate`.
         """
         network, flags = self._target(self._transformed(images) | flags)
         complete = flags.get("top") is None and flags.get("all_scores") is not False

@@ -140,6 +140,7 @@ def train(**flags: Any) -> Run:
     optimizer   a name, or the module's torch.optim object
     schedule    a name, or that object's scheduler; {"scheduler": s, "interval": "step"} says how often it advances
     epochs, batch, lr, seed, threads
+    device      "cpu", "gpu" or "gpu:N", with the same model on each; "cuda" and torch.device("cuda") mean "gpu"
     low_rank    a rank, such as 32: wide layers send low-rank gradients, which suits slow links and changes the model
     draws       how many versions of each training example are stored, if its random code has no translation
     validation  the fraction of the training images to hold out
@@ -168,7 +169,7 @@ def train(**flags: Any) -> Run:
 def conclude(run: Run, progress: Progress, flags: Mapping[str, Any]) -> None:
     """Shows a notebook's report of a finished run, or else its advice."""
     if in_notebook() and not flags.get("no_progress"):
-        _show_report(run, progress, flags.get("threads"))
+        _show_report(run, progress, flags.get("threads"), flags.get("device"))
     elif run.advice:
         progress.message(run.advice + "\n")
 
@@ -212,7 +213,7 @@ def resumes_in_place(flags: Mapping[str, Any], folder: str) -> bool:
     return flags.get("resume") is not None and os.path.abspath(flags["resume"]) == folder
 
 
-def _show_report(run: Run, progress: Progress, threads: int | None) -> None:
+def _show_report(run: Run, progress: Progress, threads: int | None, device: object) -> None:
     """Replaces the progress by the curves and the worst mistakes."""
     fields = run._fields | (run._fields.get("cross_validation") or {})
     title = _near(run)
@@ -227,7 +228,7 @@ def _show_report(run: Run, progress: Progress, threads: int | None) -> None:
         split = "val" if run.get("validation_examples") else "test"
         plot = run.get("target_kind") == "numbers"
         with muted():  # the training has shown its cautions
-            html += run.evaluate(split=split, plot=plot, threads=threads, no_progress=True)._pictures()
+            html += run.evaluate(split=split, plot=plot, threads=threads, device=device, no_progress=True)._pictures()
     except Error as error:  # the run is worth more than its pictures
         html += _format.paragraph(str(error))
     progress.show(html, title)

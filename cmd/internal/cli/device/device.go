@@ -1,8 +1,8 @@
 // Package device defines the flag --device, and opens the GPU that it names.
 //
 // The device belongs to a process, never to a job, because every device computes the same bits. Packages
-// below the command line take an nn.Device, so only this package and `doctor` link the OpenCL driver. A
-// program loads OpenCL only when Open is called for a GPU.
+// below the command line take an nn.Device, so only the command line links the OpenCL driver. A program
+// loads OpenCL only when it opens a GPU or calls List.
 package device
 
 import (
@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/system/failure"
+	"convoy/internal/system/host"
 	"convoy/kernels/gpu/opencl"
 	"convoy/nn"
 )
@@ -99,7 +100,22 @@ func (f *Flag) OpenForWorker(log *zap.Logger) nn.Device {
 	return device
 }
 
+// List returns the machine's devices, or the reason why there are none.
+func List() ([]opencl.Device, error) {
+	if host.LimitsAddresses() {
+		return nil, errAddressLimit
+	}
+	return opencl.Devices()
+}
+
+// errAddressLimit prevents crashes. A GPU's driver and its buffers reserve many gigabytes of addresses, which
+// Go's heap would then lack. And under such a limit, package glibc leaves threads too little stack for a compiler.
+var errAddressLimit = errors.New("a GPU's driver needs an unlimited address space: run `ulimit -d unlimited` and `ulimit -v unlimited` first")
+
 func openGPU(name string) (nn.Device, error) {
+	if _, err := List(); err != nil {
+		return nil, err
+	}
 	driver, err := opencl.Open(name, cli.UserCache("kernels"))
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
+	"convoy/cmd/internal/cli/device"
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/serving"
@@ -26,7 +27,6 @@ import (
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/kernels"
-	"convoy/kernels/gpu/opencl"
 	"convoy/keys"
 	"convoy/models"
 )
@@ -105,7 +105,7 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 		all = append(all, f.withoutKey(m.role, *m.serve, c.Flag("insecure").Value.String() == "true"))
 	}
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))
-	all = append(all, doctor.GPUs(opencl.Devices())...)
+	all = append(all, doctor.GPUs(device.List())...)
 	switch {
 	case m.hasCoordinator():
 		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))
