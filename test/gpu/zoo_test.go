@@ -34,7 +34,7 @@ type zooCase struct {
 var zooCases = []zooCase{
 	{model: "alexnet", smallSide: 67, settings: "label_smoothing: 0.1"},
 	{model: "alexnet-2012", smallSide: 67, large: true},
-	{model: "vgg11", smallSide: 32, settings: "loss: binary-cross-entropy"},
+	{model: "vgg11", smallSide: 32, settings: "evaluation: {flip: true}\naverage: {decay: 0.5}"},
 	{model: "vgg13", smallSide: 32, large: true},
 	{model: "vgg16", smallSide: 32, large: true},
 	{model: "vgg19", smallSide: 32, large: true},
@@ -58,7 +58,7 @@ var zooCases = []zooCase{
 	{model: "convnext-atto", smallSide: 32, large: true},
 	{model: "dinov2-small", smallSide: 28, large: true},
 	{model: "{name: dinov2-small, freeze: [..encoder.layer.9]}", smallSide: 28, settings: "precision: int16"},
-	{model: "", smallSide: 32, settings: "effort: 1"}, // the network that `train FOLDER` trains from scratch
+	{model: "", smallSide: 32, settings: "effort: 1\nschedule: {warmup_steps: 1}"}, // the network that `train FOLDER` trains from scratch
 }
 
 func TestBuiltInNetworksGiveTheDigestOfTheCPU(t *testing.T) {
