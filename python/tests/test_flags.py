@@ -87,7 +87,9 @@ def test_the_device_reaches_each_command(photos):
         lambda device: run.evaluate(device=device),
         lambda device: run.calibrate(device=device),
         lambda device: convoy.compare(run, run, photos, device=device),
+        lambda device: convoy.open(run.model_file, device=device).predict(photos),
     ]
+    assert convoy.open(run.path, device="gpu:999").summary().input == [3, 28, 28]
     for call in calls:
         with pytest.raises(convoy.BadInput, match=r"--device gpu:999: .*the CPU computes the same results"):
             call("gpu:999")

@@ -94,14 +94,17 @@ func TestCommandsExist(t *testing.T) {
 	}
 }
 
-// callsOpening matches a line of a script that compares some output with a guide's first block.
-var callsOpening = regexp.MustCompile(`(?m)^[^#\n]*\bopening \S*(docs/guides/[\w-]+\.md)`)
+// callsOpening matches a line of a script or a Go test that compares some output with a guide's first block.
+var callsOpening = regexp.MustCompile(`(?m)^[^#\n]*\b(?:opening |manual\.CheckOpening\(.*")\S*(docs/guides/[\w-]+\.md)`)
 
 // TestGuidesBeginWithAnExample wants a command and its output in the first block of each guide,
-// and a test that compares that output: TestTranscripts, or a script with the command opening.
+// and a test that compares that output: TestTranscripts, a script with the command opening, or a
+// test that calls CheckOpening.
 func TestGuidesBeginWithAnExample(t *testing.T) {
 	scripted := map[string]bool{}
-	for _, script := range files(t, ".sh") {
+	scripts := files(t, ".sh")
+	maps.Copy(scripts, files(t, "_test.go"))
+	for _, script := range scripts {
 		for _, m := range callsOpening.FindAllStringSubmatch(script, -1) {
 			scripted[m[1]] = true
 		}

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 def open(source: StrPath, **flags: Any) -> Run | Model:
     """Returns a Run for the folder of a run or sweep, and a Model for a file, published weights or a cluster's job.
 
-    The flags, such as `best=True` or `addr=`, go to each command of the model.
+    The flags, such as `best=True` or `addr=`, go to each command of the model. `device=` goes to those
+    that can use a GPU.
     """
     if any(Path(source, record).is_file() for record in ("job.yaml", "sweep-plan.json")):
         return Run(source, flags)
@@ -53,7 +54,7 @@ def compare(old: StrPath, new: StrPath, data: _data.Data | None = None, **flags:
     shared: dict[str, Any] = {}
     best = set()
     for model in (old, new):
-        name, own = model._target({}) if isinstance(model, Model) else (model, {})
+        name, own = model._target(model._device) if isinstance(model, Model) else (model, {})
         names.append(name)
         shared |= {flag: value for flag, value in own.items() if value is not None}
         if not Path(name).is_file():

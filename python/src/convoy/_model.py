@@ -34,6 +34,7 @@ class Model:
     def __init__(self, source: StrPath, flags: Mapping[str, Any] | None = None, template: bytes | None = None) -> None:
         self._source = os.path.abspath(source) if os.path.exists(source) else os.fspath(source)
         self._flags = dict(flags or {})
+        self._device = {"device": self._flags.pop("device", None)}  # only some commands have the flag
         self._template = template  # see _module.TEMPLATE
         self._predictor = Predictor()
         self._known: tuple[Hashable, Summary] | None = None  # with the version that has this summary
@@ -130,7 +131,7 @@ class Model:
         If an image cannot be read, the exception's `result` has the predictions for the others.
         `device="gpu"` computes the same answers on a GPU, here and in `embed`, `evaluate` and `calibrate`.
         """
-        network, flags = self._target(self._transformed(images) | flags)
+        network, flags = self._target(self._device | self._transformed(images) | flags)
         complete = flags.get("top") is None and flags.get("all_scores") is not False
         if flags.get("out") is not None:
             raise TypeError(
@@ -152,7 +153,7 @@ class Model:
 
     def embed(self, images: Images, **flags: Any) -> Embeddings:
         """Returns the images' feature vectors, as `model embed` does. `out` also keeps them as a .npy file."""
-        network, flags = self._target(self._transformed(images) | flags)
+        network, flags = self._target(self._device | self._transformed(images) | flags)
         with _images.scratch() as folder:
             paths = self._paths(images, folder, flags)
             flags["out"] = os.path.abspath(flags.get("out") or os.path.join(folder, "embeddings.npy"))
@@ -171,7 +172,7 @@ class Model:
         `roc=True` or a path also gives the ROC curves, as `roc_picture` and in `class_scores`. For a regression
         model, `plot=True` or a path gives the predicted against the true values, as `plot_picture`.
         """
-        network, flags = self._target(flags)
+        network, flags = self._target(self._device | flags)
         with _images.scratch() as folder:
             if flags.get("mistakes") != 0 and flags.get("mistakes_picture") is None:
                 flags["mistakes_picture"] = os.path.join(folder, "mistakes.png")
@@ -213,7 +214,7 @@ class Model:
         For two classes, `sensitivity=0.95` chooses a threshold for the `positive` class, and `threshold=` sets one.
         A regression model only learns to mark unfamiliar images.
         """
-        flags = self._flags | flags | {"out": out and os.path.abspath(out)}
+        flags = self._flags | self._device | flags | {"out": out and os.path.abspath(out)}
         with _handover.on_disk(flags, model=self._targets, reader=Reader(self._card)) as plain:
             return Record(_child.call("model calibrate", self._source, flags=plain))
 
