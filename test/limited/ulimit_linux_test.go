@@ -5,7 +5,9 @@ package limited
 import (
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"convoy/internal/test/skip"
@@ -56,5 +58,25 @@ func TestTheNeedSufficesUnderUlimit(t *testing.T) {
 		r.start = start
 		t.Run("train"+flag, r.trainLimited)
 		t.Run("cluster"+flag, r.clusterLimited)
+	}
+}
+
+// TestThreadsFitUnderUlimit runs the programs of `make build`, which start their threads through the C library
+// without cgo. With its usual stacks and arenas, the threads of 64 cores would exceed these limits.
+func TestThreadsFitUnderUlimit(t *testing.T) {
+	skip.Under(t, skip.Race|skip.Emulation, "it only starts the programs")
+	coordinator := filepath.Join(testenv.BuildPrograms(t), "coordinator")
+	for _, limit := range []string{"-d 400000", "-v 2000000"} {
+		run := func(args ...string) (string, error) {
+			script := "export GOMAXPROCS=64 GOGC= && ulimit -s 8192 && ulimit " + limit + ` && exec "$@"`
+			out, err := exec.Command("/bin/sh", append([]string{"-c", script, "sh", coordinator}, args...)...).CombinedOutput()
+			return string(out), err
+		}
+		if out, err := run("train", "--threads", "2", "--epochs", "1", "--out", filepath.Join(t.TempDir(), "run")); err != nil {
+			t.Errorf("ulimit %s: %v\n%.2000s", limit, err, out)
+		}
+		if out, err := run("bench", "step", "--device", "gpu:0"); err == nil || !strings.Contains(out, "needs an unlimited address space") {
+			t.Errorf("ulimit %s: a GPU is not refused: %v\n%.2000s", limit, err, out)
+		}
 	}
 }

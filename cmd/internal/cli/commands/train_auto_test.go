@@ -27,6 +27,7 @@ import (
 	"convoy/internal/test/skip"
 	"convoy/internal/zoo"
 	"convoy/job"
+	"convoy/kernels/gpu"
 	"convoy/nn"
 	"convoy/train"
 )
@@ -183,6 +184,32 @@ func TestAutoChoosesByTheTrainingImagesAlone(t *testing.T) {
 	}
 	if got := dryRunOf(t, "tints --seed 2 --threads 3"); !reflect.DeepEqual(got.ModelChoice, want.ModelChoice) {
 		t.Errorf("other test labels, another seed and more threads give %v, want %v", got.ModelChoice.Table(), want.ModelChoice.Table())
+	}
+}
+
+// A brokenGPU fails at its first use.
+type brokenGPU struct{ gpu.Driver }
+
+func (brokenGPU) Name() string                       { return "a broken GPU" }
+func (brokenGPU) Allocate(int) (gpu.Buffer, error)   { return gpu.Buffer{}, errors.ErrUnsupported }
+func (brokenGPU) Compile(string) (gpu.Kernel, error) { return 0, errors.ErrUnsupported }
+
+func TestAutoOffersEachTrialToTheDevice(t *testing.T) {
+	skip.Long(t)
+	withTinyBackbones(t)
+	amongTints(t, 100)
+	file, err := job.Parse([]byte("{model: auto, data: tints, epochs: 1}"), "job.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := train.Run(t.Context(), file, train.Options{Dir: "run", Threads: 1, Device: nn.NewGPU(brokenGPU{})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, beginning := range []string{"the trial of dinov2-small", "the trial of mobilenet-v3-large", "the trial of fast", "computing on the CPU"} {
+		if !slices.ContainsFunc(result.DeviceNotes, func(note string) bool { return strings.HasPrefix(note, beginning) }) {
+			t.Errorf("no note begins with %q: %q", beginning, result.DeviceNotes)
+		}
 	}
 }
 
