@@ -65,9 +65,14 @@ INLINE number element(matrix m, patches p, int layout, int outer, int k) {
   }
 }
 
-// outputOffset returns the position of a work-item's i-th row or column in the tile. lane is the work-item's
-// position in the 16×16 grid. Four adjacent outputs are read from local memory as one vector.
-INLINE int outputOffset(int lane, int i) { return i / 4 * 64 + lane * 4 + i % 4; }
+// localOffset returns where a work-item finds the operand of its i-th row or column in local memory, which it
+// reads in vectors of four. lane is the work-item's row or column in the 16×16 grid.
+INLINE int localOffset(int lane, int i) { return i / 4 * 64 + lane * 4 + i % 4; }
+
+// A work-item's rows are those at its local offsets. Its columns are 16 apart instead, so that neighbouring
+// work-items write neighbouring outputs.
+INLINE int tileColumn(int lane, int j) { return j * 16 + lane; }
+INLINE int localOffsetOfColumn(int column) { return localOffset(column % 16, column / 16); }
 
 INLINE int outputRowStart(matrix c, patches p, int row) {
   return (A_LAYOUT == PATCH_PER_ROW ? outputPixel(p, row) : row) * c.stride;
@@ -98,13 +103,17 @@ INLINE void multiply(int m, int n, matrix a, matrix b, matrix c, patches p, kBlo
   // sum is the FMA chain of the current K block, and total collects the finished K blocks.
   number sum[ROWS][COLUMNS];
   float total[ROWS][COLUMNS];
-  UNROLL for (int i = 0; i < ROWS; i++) {
-    const int rowStart = e.accumulates ? outputRowStart(c, p, min(firstRow + outputOffset(rowLane, i), m - 1)) : 0;
-    UNROLL for (int j = 0; j < COLUMNS; j++) {
-      const int column = firstColumn + outputOffset(columnLane, j);
-      const int exists = firstRow + outputOffset(rowLane, i) < m && column < n;
-      sum[i][j] = 0;
-      total[i][j] = exists && e.accumulates ? c.values[rowStart + column] : exists && e.bias ? e.bias[column] : -0.f;
+  UNROLL for (int j = 0; j < COLUMNS; j++) {
+    const float start = e.bias ? e.bias[min(firstColumn + tileColumn(columnLane, j), n - 1)] : -0.f;
+    UNROLL for (int i = 0; i < ROWS; i++) sum[i][j] = 0, total[i][j] = start;
+  }
+  if (!INTEGERS && A_ALONG_K && e.accumulates) {
+    UNROLL for (int i = 0; i < ROWS; i++) {
+      const int row = firstRow + localOffset(rowLane, i), rowStart = outputRowStart(c, p, min(row, m - 1));
+      UNROLL for (int j = 0; j < COLUMNS; j++) {
+        const int column = firstColumn + tileColumn(columnLane, j);
+        if (row < m && column < n) total[i][j] = c.values[rowStart + column];
+      }
     }
   }
 
@@ -120,7 +129,7 @@ INLINE void multiply(int m, int n, matrix a, matrix b, matrix c, patches p, kBlo
     }
     UNROLL for (int i = 0; i < B_LOADS; i++) {
       const int2 at = loadPosition(i, B_ALONG_K, TILE_N);
-      bTile[side][at.y][at.x] = nextB[i];
+      bTile[side][at.y][localOffsetOfColumn(at.x)] = nextB[i];
     }
     barrier(CLK_LOCAL_MEM_FENCE);
     const int endsBlock = k + K_STEP >= blockEnd;
@@ -130,11 +139,11 @@ INLINE void multiply(int m, int n, matrix a, matrix b, matrix c, patches p, kBlo
     UNROLL for (int step = 0; step < K_STEP; step++) {
       number aValues[ROWS], bValues[COLUMNS];
       UNROLL for (int i = 0; i < ROWS; i += 4) {
-        const number4 v = *(local const number4 *)&aTile[side][step][outputOffset(rowLane, i)];
+        const number4 v = *(local const number4 *)&aTile[side][step][localOffset(rowLane, i)];
         aValues[i] = v.x, aValues[i + 1] = v.y, aValues[i + 2] = v.z, aValues[i + 3] = v.w;
       }
       UNROLL for (int j = 0; j < COLUMNS; j += 4) {
-        const number4 v = *(local const number4 *)&bTile[side][step][outputOffset(columnLane, j)];
+        const number4 v = *(local const number4 *)&bTile[side][step][localOffset(columnLane, j)];
         bValues[j] = v.x, bValues[j + 1] = v.y, bValues[j + 2] = v.z, bValues[j + 3] = v.w;
       }
       UNROLL for (int i = 0; i < ROWS; i++) UNROLL for (int j = 0; j < COLUMNS; j++) sum[i][j] = MULTIPLY_ADD(aValues[i], bValues[j], sum[i][j]);
@@ -145,9 +154,9 @@ INLINE void multiply(int m, int n, matrix a, matrix b, matrix c, patches p, kBlo
   }
 
   UNROLL for (int i = 0; i < ROWS; i++) {
-    const int row = firstRow + outputOffset(rowLane, i), rowStart = outputRowStart(c, p, min(row, m - 1));
+    const int row = firstRow + localOffset(rowLane, i), rowStart = outputRowStart(c, p, min(row, m - 1));
     UNROLL for (int j = 0; j < COLUMNS; j++) {
-      const int column = firstColumn + outputOffset(columnLane, j);
+      const int column = firstColumn + tileColumn(columnLane, j);
       if (row >= m || column >= n) continue;
       // For integers, total is still the bias. Adding 0 turns a bias of -0 into +0, as on the CPU.
       const float v = INTEGERS ? fma((float)sum[i][j] * e.rowUnits[row], e.columnUnits[column], total[i][j] + 0.f) : total[i][j];

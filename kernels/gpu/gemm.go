@@ -43,7 +43,7 @@ const (
 type epilogue struct {
 	// bias has one element for each column, or is nil.
 	bias []float32
-	// accumulates adds the sums to the contents of C.
+	// accumulates adds the sums to the contents of C. It needs float32, and an A of kInnermost or patchPerRow.
 	accumulates, appliesReLU bool
 	// If rowUnits is set, A and B hold int16, and these are the dequantisation scales of their vectors.
 	rowUnits, columnUnits []float32

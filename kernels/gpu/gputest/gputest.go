@@ -4,6 +4,7 @@ package gputest
 
 import (
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
@@ -22,7 +23,13 @@ func Name(t testing.TB) string {
 }
 
 var (
-	open = sync.OnceValues(func() (*opencl.Driver, error) { return opencl.Open(os.Getenv("TEST_DEVICE"), "") })
+	open = sync.OnceValues(func() (*opencl.Driver, error) {
+		// Oclgrind, the simulator that finds races, computes exactly but does not say so.
+		if list, _ := opencl.Devices(); len(list) == 1 && strings.HasPrefix(list[0].Name, "Oclgrind") {
+			return list[0].Open("")
+		}
+		return opencl.Open(os.Getenv("TEST_DEVICE"), "")
+	})
 	// inUse is locked while a test has the driver.
 	inUse sync.Mutex
 )

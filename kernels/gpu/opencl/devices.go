@@ -163,7 +163,7 @@ func Open(name, cacheFolder string) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newDriver(d, cacheFolder)
+	return d.Open(cacheFolder)
 }
 
 func choose(list []Device, name string) (Device, error) {

@@ -23,15 +23,16 @@ type Driver struct {
 	kernelsBySource map[string]gpu.Kernel
 }
 
-func newDriver(device Device, cacheFolder string) (d *Driver, err error) {
-	d = &Driver{api: device.platform.api, device: device, cacheFolder: cacheFolder, kernelsBySource: map[string]gpu.Kernel{}}
-	if d.context, err = d.create(clCreateContext, 0, 1, uintptr(unsafe.Pointer(&d.device.handle)), 0, 0); err == nil {
-		d.queue, err = d.create(clCreateCommandQueue, d.context, device.handle, 0)
+// Open is like the function Open, but ignores the device's Problem.
+func (d Device) Open(cacheFolder string) (driver *Driver, err error) {
+	driver = &Driver{api: d.platform.api, device: d, cacheFolder: cacheFolder, kernelsBySource: map[string]gpu.Kernel{}}
+	if driver.context, err = driver.create(clCreateContext, 0, 1, uintptr(unsafe.Pointer(&d.handle)), 0, 0); err == nil {
+		driver.queue, err = driver.create(clCreateCommandQueue, driver.context, d.handle, 0)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open %s (%s): %w", device.ID, device.Name, err)
+		return nil, fmt.Errorf("open %s (%s): %w", d.ID, d.Name, err)
 	}
-	return d, nil
+	return driver, nil
 }
 
 // Name returns the device's name, as its driver reports it.
