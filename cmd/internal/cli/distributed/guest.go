@@ -153,7 +153,7 @@ func (g *guest) work(ctx context.Context, cl *client.Client, n notice) error {
 		id := fmt.Sprintf("%s-task%d-%s", runs.ReplicaID, g.Task.Number, strings.ToLower(rand.Text()[:4]))
 		cfg := worker.Config{
 			ID: id, ClusterName: runs.ClusterName, Threads: cmp.Or(g.Threads, cores/workers, 1), ColocatedWorkerCount: workers,
-			Device: g.Device, DeviceNote: func(message string) { g.Say(fmt.Sprintf("note: task %d is %s", g.Task.Number, message)) },
+			Device: g.Device, DeviceNote: func(message string) { g.Say(fmt.Sprintf("note: task %d: %s", g.Task.Number, message)) },
 			CacheDir: g.cache.dir, MaxCacheBytes: g.cache.limit, ShardCache: g.cache, FeatureCache: compute.NewFeatureCache(g.FeatureMemory / int64(workers)),
 			AllowedDatasetLocations: n.Places, TLSKeys: g.ring, CoordinatorConns: cl.Connections, Log: g.log.With(zap.String("worker", id)),
 		}
