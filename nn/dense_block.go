@@ -68,7 +68,7 @@ func (d *denseNetBlockOp) traits() opTraits {
 
 func (d *denseNetBlockOp) forward(r *runContext, x, y kernels.Maps) {
 	if !startAtSameAddress(x, y) {
-		kernels.CopyMaps(r.pool, r.numExamples*d.inShape.numPixels(), d.inShape.C, x, y)
+		r.copyMaps(d.inShape, x, y)
 	}
 	d.onChannelsWritten(r, y, 0, d.inShape.C)
 	for _, c := range d.layerChains {
@@ -84,6 +84,6 @@ func (d *denseNetBlockOp) backward(r *runContext, _, y, gy, gx kernels.Maps, _ b
 		c.backward(r, y, y.Window(first), gy.Window(first), gy, true)
 	}
 	if gx.V != nil && !startAtSameAddress(gy, gx) {
-		kernels.CopyMaps(r.pool, r.numExamples*d.inShape.numPixels(), d.inShape.C, gy, gx)
+		r.copyMaps(d.inShape, gy, gx)
 	}
 }

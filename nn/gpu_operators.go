@@ -53,11 +53,9 @@ func missingKernelsError(node *opNode) error {
 // returns the GPU's copy.
 func (g *gpuPass) operatorFor(node *opNode) operator {
 	switch op := node.op.(type) {
-	case *opChain, *residualOp, stochasticDepthResidualOp, *concatBranchesOp, *auxiliaryClassifierOp, flattenOp:
+	case *opChain, *residualOp, stochasticDepthResidualOp, *concatBranchesOp, *denseNetBlockOp, *auxiliaryClassifierOp, flattenOp:
 		// These only move values or run other operators.
 		return op
-
-	// gpu_conv.go
 	case *convOp:
 		if conv, ok := newGPUConvOp(g, op); ok {
 			if folded, ok := node.forwardOnlyOp.(*convBatchNormOp); ok {
@@ -73,16 +71,12 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		return newGPULinearOp(g, op)
 	case *fullInputConvOp:
 		return gpuFullInputConvOp{op, newGPULinearOp(g, &op.linearOp)}
-
-		// gpu_norm.go
 	case *batchNormOp:
 		return newGPUBatchNormOp(g, op)
 	case *batchOrGroupNormOp:
 		return newGPUBatchOrGroupNormOp(g, op)
 	case *layerScaleOp:
 		return newGPULayerScaleOp(g, op)
-
-	// gpu_elementwise.go
 	case *activationOp:
 		return gpuActivationOp{op, g}
 	case *constantScaleOp:
@@ -93,8 +87,6 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		return newGPUStructuredDropoutOp(g, op)
 	case *squeezeExciteOp:
 		return newGPUSqueezeExciteOp(g, op)
-
-		// gpu_pool.go
 	case *maxPoolOp:
 		return gpuMaxPoolOp{op, g.stream}
 	case *avgPoolOp:
@@ -105,8 +97,6 @@ func (g *gpuPass) operatorFor(node *opNode) operator {
 		if gpu.SupportsLRN(op.settings) {
 			return gpuLRNOp{op, g.stream}
 		}
-
-		// gpu_transformer.go
 	case *layerNormOp:
 		return newGPULayerNormOp(g, op)
 	case *positionEmbeddingOp:

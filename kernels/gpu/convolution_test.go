@@ -66,6 +66,14 @@ func TestWinogradConvolutionMatchesTheCPU(t *testing.T) {
 	})
 }
 
+func TestWeightGradientInPartsMatchesTheCPU(t *testing.T) {
+	defer gpu.LimitPartialSums(1)()
+	forEachSeed(t, func(c *comparison) {
+		k := 1 + 2*c.between(0, 1)
+		c.compareConvolution(kernels.Conv{C: 16, O: c.size(65, 200), H: 4, W: 4, KH: k, KW: k, StrideH: 1, StrideW: 1, PadH: k / 2, PadW: k / 2}, c.coin())
+	})
+}
+
 // compareConvolution compares the three passes of the convolution s.
 func (c *comparison) compareConvolution(s kernels.Conv, onlyDirect bool) {
 	cpu := kernels.NewConvolution(s, onlyDirect)

@@ -64,8 +64,8 @@ const (
 )
 
 // maxPartialSumFloats limits the memory for the partial sums of a weight gradient (256 MiB). A larger gradient
-// is computed for some output channels at a time.
-const maxPartialSumFloats = 1 << 26
+// is computed for some output channels at a time. Only tests change it.
+var maxPartialSumFloats = 1 << 26
 
 // outputsAtATime returns for how many of the output channels a weight gradient is computed at a time, if each
 // needs the given number of partial sums.

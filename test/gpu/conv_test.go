@@ -28,12 +28,14 @@ func TestConvolutionalNetworks(t *testing.T) {
 	pointwise := nn.Conv{Out: 32, Kernel: 1}
 	residual := nn.Residual{Layers: nn.Chain{pointwise, nn.GELU{}, pointwise}}
 	auxiliary := nn.Auxiliary{Weight: 0.3, Chain: nn.Chain{nn.Flatten{}, nn.Linear{Out: 4}}}
+	denseLayer := nn.Block{Layers: nn.Chain{nn.BatchNorm{}, nn.ReLU{}, nn.Conv{Out: 5, Kernel: 3, Pad: 1}}}
 	compareCases(t,
 		plainNet,
 		netCase{name: "frozen", in: plainNet.in, layers: plainNet.layers, freeze: []string{"0", "6"}},
 		netCase{name: "direct only", in: plainNet.in, layers: plainNet.layers, options: nn.Options{Direct: true}},
 		netCase{name: "branches", in: in, layers: nn.Chain{stem, nn.Inception{Conv1: 3, Reduce3: 4, Conv3: 5, Reduce5: 2, Conv5: 3, Proj: 2}, auxiliary, head}},
 		netCase{name: "shortcuts", in: in, layers: nn.Chain{stem, residual, nn.Residual{Layers: nn.Chain{stem}, Shortcut: nn.Chain{nn.Conv{Out: 32, Kernel: 1, Stride: 2}}}, nn.ReLU{}, head}},
+		netCase{name: "dense block", in: in, layers: nn.Chain{stem, nn.DenseBlock{Layers: nn.Chain{denseLayer, denseLayer}}, nn.BatchNorm{}, head}},
 		netCase{name: "groups", in: in, layers: nn.Chain{stem, nn.Conv{Out: 32, Kernel: 3, Pad: 1, Groups: 32}, nn.Conv{Out: 8, Kernel: 2, Groups: 4}, head}},
 		netCase{name: "kernel as large as the input", in: nn.Shape{C: 3, H: 6, W: 6}, layers: nn.Chain{stem, nn.Conv{Out: 7, Kernel: 3}, nn.ReLU{}, nn.Conv{Out: 4, Kernel: 1}}},
 		netCase{name: "pooling before a 1×1 convolution", in: in, layers: nn.Chain{stem, nn.Conv{Out: 6, Kernel: 1, NoBias: true}, nn.AvgPool{Kernel: 2}, head}},

@@ -27,7 +27,7 @@ type zooCase struct {
 	// smallSide is the side of small images that the network accepts.
 	smallSide int
 	settings  string
-	// large leaves a case to the release check, because a similar network stands for it.
+	// large leaves a case to the release check. Smaller networks in this package have the same layers.
 	large bool
 }
 
@@ -47,17 +47,19 @@ var zooCases = []zooCase{
 	{model: "resnet20", smallSide: 16, settings: "optimizer: {type: muon}"},
 	{model: "resnet32", smallSide: 16, settings: "optimizer: {type: rmsprop, lr: 0.001}", large: true},
 	{model: "resnet34", smallSide: 33, large: true},
-	{model: "resnet50", smallSide: 33},
+	{model: "resnet50", smallSide: 33, large: true},
 	{model: "resnet56", smallSide: 16, settings: "optimizer: {type: adam}", large: true},
+	{model: "densenet121", smallSide: 32, large: true},
+	{model: "densenet-d2l", smallSide: 32, large: true},
 	{model: "mobilenet-v2", smallSide: 33, large: true},
 	{model: "mobilenet-v3-small", smallSide: 33, large: true},
 	{model: "mobilenet-v3-large", smallSide: 33},
-	{model: "{name: mobilenet-v3-large, freeze: [backbone]}", smallSide: 33},
+	{model: "{name: mobilenet-v3-large, freeze: [backbone]}", smallSide: 33, large: true},
 	{model: "mobilenet-v4-small", smallSide: 33, large: true},
 	{model: "efficientnet-b0", smallSide: 33, large: true},
 	{model: "convnext-atto", smallSide: 32, large: true},
 	{model: "dinov2-small", smallSide: 28, large: true},
-	{model: "{name: dinov2-small, freeze: [..encoder.layer.9]}", smallSide: 28, settings: "precision: int16"},
+	{model: "{name: dinov2-small, freeze: [..encoder.layer.9]}", smallSide: 28, settings: "precision: int16", large: true},
 	{model: "", smallSide: 32, settings: "effort: 1\nschedule: {warmup_steps: 1}"}, // the network that `train FOLDER` trains from scratch
 }
 
