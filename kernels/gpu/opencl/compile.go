@@ -30,6 +30,7 @@ func (d *Driver) Compile(source string) (gpu.Kernel, error) {
 	if k, ok := d.kernelsBySource[source]; ok {
 		return k, nil
 	}
+	defer saveSignalHandlers()()
 	program, cached := d.loadProgram(source)
 	if !cached {
 		var err error

@@ -63,6 +63,7 @@ const (
 func Devices() ([]Device, error) { return devices() }
 
 var devices = sync.OnceValues(func() ([]Device, error) {
+	defer saveSignalHandlers()()
 	platforms, loaderErr := loaderPlatforms()
 	// NVIDIA's containers have the driver's library, but often no loader, or no file that registers the
 	// driver with it. Other machines lack the library, which is no error.

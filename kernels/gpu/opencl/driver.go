@@ -25,6 +25,7 @@ type Driver struct {
 
 // Open is like the function Open, but ignores the device's Problem.
 func (d Device) Open(cacheFolder string) (driver *Driver, err error) {
+	defer saveSignalHandlers()()
 	driver = &Driver{api: d.platform.api, device: d, cacheFolder: cacheFolder, kernelsBySource: map[string]gpu.Kernel{}}
 	if driver.context, err = driver.create(clCreateContext, 0, 1, uintptr(unsafe.Pointer(&d.handle)), 0, 0); err == nil {
 		driver.queue, err = driver.create(clCreateCommandQueue, driver.context, d.handle, 0)

@@ -4,6 +4,7 @@ package opencl
 
 import (
 	"syscall"
+	"unsafe"
 
 	"github.com/ebitengine/purego"
 )
@@ -31,3 +32,19 @@ func reserveAddresses(bytes int) ([]byte, error) {
 }
 
 func releaseAddresses(addresses []byte) { _ = syscall.Munmap(addresses) }
+
+// saveSignalHandlers returns a function that restores the present handlers of the standard signals. Drivers
+// that contain LLVM install their own, which would take signals away from Go's runtime and from os/signal.
+func saveSignalHandlers() (restore func()) {
+	const maskBytes = 8
+	actions := new([32][4]uintptr) // the kernel's struct sigaction, by signal
+	// The calls fail only for signal 0, SIGKILL and SIGSTOP, which have no handlers.
+	for signal := range actions {
+		_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(signal), 0, uintptr(unsafe.Pointer(&actions[signal])), maskBytes, 0, 0)
+	}
+	return func() {
+		for signal := range actions {
+			_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(signal), uintptr(unsafe.Pointer(&actions[signal])), 0, maskBytes, 0, 0)
+		}
+	}
+}

@@ -22,3 +22,4 @@ func findSymbol(uintptr, string) (uintptr, error) { return 0, errNotBuiltIn }
 func callC(uintptr, ...uintptr) uintptr           { panic(errNotBuiltIn) }
 func reserveAddresses(int) ([]byte, error)        { return nil, errNotBuiltIn }
 func releaseAddresses([]byte)                     {}
+func saveSignalHandlers() (restore func())        { return func() {} }

@@ -43,3 +43,6 @@ func reserveAddresses(bytes int) ([]byte, error) {
 func releaseAddresses(addresses []byte) {
 	_ = windows.VirtualFree(uintptr(unsafe.Pointer(unsafe.SliceData(addresses))), 0, windows.MEM_RELEASE)
 }
+
+// saveSignalHandlers does nothing, because Windows calls all handlers of an event.
+func saveSignalHandlers() (restore func()) { return func() {} }
