@@ -142,7 +142,7 @@ flakes: build ## repeat the tests of PACKAGES: shuffled, under load, without roo
 	$(PROGRAMS) tools/flakes.sh $(PACKAGES)
 
 # The targets of the release check, with their time limits. CI runs the last row only if its files change.
-RELEASE := released-all:60m test-large:90m race-all:60m faults:60m avx512:70m \
+RELEASE := released-all:60m test-large:90m race-all:60m faults:60m avx512:70m gpu-all:90m \
 	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m oldest:90m interop:60m \
 	platforms:60m arm64-all:40m wheels:60m vet-systems:20m windows:30m dist-test:30m \
 	compose-test:30m s3-test:30m slurm-test:30m kubernetes-test:40m \
@@ -267,6 +267,26 @@ arm64-all: ## make fused and make arm64 for the packages with large libraries to
 .PHONY: avx512
 avx512: ## the AVX-512 code, natively or under Bochs (BOCHS=1 forces that); run it after changing the generator
 	tools/avx512.sh
+
+# Without a GPU, the first OpenCL device is PoCL, which runs the GPU's kernels on the CPU.
+DEVICE ?= gpu:0
+GPU_PACKAGES := ./kernels/gpu/... ./test/gpu
+GPU_TEST = $(TEST) -tags $(LONG) -p 1 -timeout 60m
+
+.PHONY: gpu
+gpu: build selection ## the GPU's kernels, networks and jobs against the CPU, on DEVICE; needs OpenCL, such as Debian's pocl-opencl-icd
+	TEST_DEVICE=$(DEVICE) $(PROGRAMS) $(CHANGED) -packages "$(GPU_PACKAGES)" $@ $(GPU_TEST)
+
+.PHONY: oclgrind
+oclgrind: selection ## the GPU's kernels under a simulator that finds races and accesses out of bounds
+	$(CHANGED) -reads "kernels/gpu tools/oclgrind.sh" $@ tools/oclgrind.sh 1
+
+.PHONY: gpu-all
+gpu-all: build ## make gpu with all built-in networks and more seeds, and make oclgrind with more seeds
+	tools/need.sh /etc/OpenCL/vendors/pocl.icd:pocl-opencl-icd clinfo oclgrind
+	TEST_DEVICE=$(DEVICE) $(GPU_TEST) ./kernels/gpu -seeds 400
+	TEST_DEVICE=$(DEVICE) TEST_LARGE=1 $(PROGRAMS) $(GPU_TEST) ./test/gpu
+	tools/oclgrind.sh 12
 
 .PHONY: race
 race: build selection ## the race detector on the tests that start goroutines, in the packages of a cluster and of inference

@@ -34,7 +34,7 @@
 //
 // The inner loops are assembly for AVX-512, AVX2 and NEON. A generic version in Go with an exact
 // FMA is the reference for all of them. CONVOY_KERNELS selects an implementation by name, and the
-// build tag purego leaves the assembly out.
+// build tag purego leaves the assembly out. Package gpu computes the same operations on a GPU.
 //
 // The doc comment of an operation gives the loop that it computes. An argument of the wrong length is a
 // programming error: the functions panic with a message that states the lengths.

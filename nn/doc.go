@@ -38,6 +38,7 @@
 //	pass.go        Batch and Pass: training
 //	teams.go       dividing a batch among teams of threads
 //	inference.go   Inference and Run: prediction
+//	device.go      computing on a GPU instead, which the files gpu*.go implement
 //	spec.go        how job files describe layers
 //
 // Each type of layer has one file with its settings, its job-file schema, its

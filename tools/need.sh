@@ -5,7 +5,7 @@ set -euo pipefail
 
 missing=()
 for need in "$@"; do
-	command -v "${need%:*}" >/dev/null || missing+=("${need#*:}")
+	command -v "${need%:*}" >/dev/null || [[ $need == /* && -e ${need%:*} ]] || missing+=("${need#*:}")
 done
 [ "${#missing[@]}" -gt 0 ] || exit 0
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then

@@ -59,7 +59,9 @@ func TestWinogradConvolutionMatchesTheCPU(t *testing.T) {
 			case 1: // several K blocks of channels
 				s.C, s.O, s.H = c.size(16, 200), c.size(16, 130), k+1
 			case 2:
-				s.Groups, s.C, s.O = 2, 2*s.C, 2*s.O
+				if !*small {
+					s.Groups, s.C, s.O = 2, 2*s.C, 2*s.O
+				}
 			}
 		}
 		c.compareConvolution(s, false)
@@ -70,6 +72,9 @@ func TestWeightGradientInPartsMatchesTheCPU(t *testing.T) {
 	defer gpu.LimitPartialSums(1)()
 	forEachSeed(t, func(c *comparison) {
 		k := 1 + 2*c.between(0, 1)
+		if *small {
+			k = 1 // the simulator takes minutes for Winograd's 36 planes
+		}
 		c.compareConvolution(kernels.Conv{C: 16, O: c.size(65, 200), H: 4, W: 4, KH: k, KW: k, StrideH: 1, StrideW: 1, PadH: k / 2, PadW: k / 2}, c.coin())
 	})
 }
