@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"runtime/debug"
 	"slices"
 
 	"convoy/gradient"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/numeric/rng"
 )
 
 // A selfCheck is a kind of call of a Pass. Before the GPU computes the first such call, it must reproduce the
@@ -30,16 +30,16 @@ var selfCheckCuts = []int{0, 2, 3}
 // run computes the call on the CPU and on g, the GPU's copy of p, and returns an error unless the results are
 // bit-identical. It does not change p.
 func (c selfCheck) run(p *Pass, g *gpuPass) (err error) {
-	random := rand.New(rand.NewPCG(1, 2))
 	reference := p.net.On(nil, nil).NewPass(p.pool)
-	reference.run.params, reference.run.training, reference.run.sharedTargets = withoutZeros(p.net, p.run.params, random), c.training, p.run.sharedTargets
-	if reference.ops.forwardStartNodeIndex = c.firstNode; c.firstNode > 0 {
+	reference.run.params, reference.run.training, reference.run.sharedTargets = withoutZeros(p.net, p.run.params), c.training, p.run.sharedTargets
+	reference.ops.forwardStartNodeIndex = c.firstNode
+	if c.firstNode > 0 {
 		reference.frozenPrefix.cachedFeatureCut = p.frozenPrefix.cachedFeatureCut
 	}
 	n := selfCheckCuts[len(selfCheckCuts)-1]
 	b := Batch{Images: make([]float32, n*reference.inputShape().Len()), Labels: make([]int32, n), Cuts: selfCheckCuts, Form: c.form}
 	for i := range b.Images {
-		b.Images[i] = float32(2*random.Float32()) - 1
+		b.Images[i] = noiseAt(i)
 	}
 
 	// A fault in the GPU's operators, even an access to a device slice, must not end the process.
@@ -86,16 +86,22 @@ func (c selfCheck) newGradient(n *Net, b Batch) []float32 {
 	return floats.Make(c.form.Len(len(b.Labels)))
 }
 
+// noiseAt returns the i-th of a fixed sequence of random numbers from −1 to 1.
+func noiseAt(i int) float32 {
+	s := rng.At(0, rng.Initial, 0, uint64(i))
+	return float32(2*s.Float32()) - 1
+}
+
 // withoutZeros returns a copy of params in which small random values replace the zeros. Networks often start
 // with a zero classifier, or with zero scales in their residual blocks. Those would hide all errors of the
 // layers before them.
-func withoutZeros(n *Net, params []float32, random *rand.Rand) []float32 {
-	const spread = 1. / 16
+func withoutZeros(n *Net, params []float32) []float32 {
+	const spread = 1. / 32
 	params = slices.Clone(params)
 	for _, t := range n.tensors {
 		for i, v := range params[t.Offset:][:t.Len] {
 			if v == 0 && t.Role != gradient.Statistic {
-				params[t.Offset+i] = float32(spread*random.Float32()) - spread/2
+				params[t.Offset+i] = spread * noiseAt(t.Offset+i)
 			}
 		}
 	}

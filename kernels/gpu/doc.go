@@ -3,7 +3,9 @@
 // have the same names and arguments, with a Stream in place of the thread pool.
 //
 // The kernels are OpenCL C, in the files *.cl. Each has a Go file of the same name that launches them.
-// This package does not link OpenCL. It calls a Driver, which package opencl implements.
+// Each GPU maker's driver compiles OpenCL C, its fma is exactly rounded by the specification, and PoCL runs
+// the same kernels on a CPU for tests. This package does not link OpenCL. It calls a Driver, which package
+// opencl implements.
 //
 // Start with Stream (stream.go), which owns GPU memory, and launch.go, which passes Go values to kernels.
 //

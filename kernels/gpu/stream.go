@@ -133,7 +133,8 @@ func scratch[T any](s *Stream, slot, n int) []T {
 		s.scratchBySlot = append(s.scratchBySlot, nil)
 	}
 	if old := s.scratchBySlot[slot]; len(old) < n*sizeOf[T]() {
-		if s.scratchBySlot[slot] = nil; old != nil {
+		s.scratchBySlot[slot] = nil
+		if old != nil {
 			b, _ := s.locate(addressOf(old))
 			s.free(b)
 		}

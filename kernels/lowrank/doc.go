@@ -7,7 +7,9 @@
 //	Y = G·Qᵀ and Z = Pᵀ·G
 //
 // Both products are linear in G, so the sketches of micro-batches add up like any other gradient, and
-// a worker keeps no error feedback. A [Sketcher] computes them without ever forming G.
+// a worker keeps no error feedback. Most compressors carry such a private residual from step to step, so
+// their result depends on which worker computed what. Sketches are audited and replayed like any other
+// gradient. A [Sketcher] computes them without ever forming G.
 //
 // The momentum is P·M, where M has Rank rows. A step adds the part of G that the sketch determines,
 // and then makes one step of subspace iteration towards the momentum's largest singular vectors:
