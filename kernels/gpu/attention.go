@@ -77,13 +77,13 @@ func (a *Attention) forEachQuery(s *Stream, function string, n int, arrays ...an
 
 // sumOverChannels computes scores[key][query] = Σ byKey[key][c]·byQuery[query][c].
 func (a *Attention) sumOverChannels(s *Stream, n int, byKey, byQuery, scores matrix) {
-	g := gemm{m: a.tokens, n: a.tokens, planes: n, a: byKey, aLayout: kInnermost, b: byQuery, bLayout: kInnermost, c: scores, blocks: evenKBlocks(s, a.depth)}
+	g := gemm{m: a.tokens, n: a.tokens, planes: n, a: byKey, aLayout: kInnermost, b: byQuery, bLayout: kInnermost, c: scores, blocks: evenKBlocks(s, a.depth, split.MaxKBlockSize)}
 	g.run(s)
 }
 
 // sumOverKeys computes byQuery[query][c] = Σ scores[key][query]·byKey[key][c].
 func (a *Attention) sumOverKeys(s *Stream, n int, scores, byKey, byQuery matrix) {
-	g := gemm{m: a.tokens, n: a.depth, planes: n, a: scores, aLayout: kOutermost, b: byKey, bLayout: kOutermost, c: byQuery, blocks: evenKBlocks(s, a.tokens)}
+	g := gemm{m: a.tokens, n: a.depth, planes: n, a: scores, aLayout: kOutermost, b: byKey, bLayout: kOutermost, c: byQuery, blocks: evenKBlocks(s, a.tokens, split.MaxKBlockSize)}
 	g.run(s)
 }
 
@@ -92,10 +92,4 @@ func (a *Attention) sumOverQueries(s *Stream, n int, scores, byQuery, byKey matr
 	strips := singleSum(s, a.tokens, func(int, int) int { return attention.QueriesPerBackwardStrip })
 	g := gemm{m: a.tokens, n: a.depth, planes: n, a: scores, aLayout: kInnermost, b: byQuery, bLayout: kOutermost, c: byKey, blocks: strips}
 	g.run(s)
-}
-
-// evenKBlocks cuts a sum evenly into as few K blocks as possible.
-func evenKBlocks(s *Stream, products int) kBlocks {
-	blocks := split.EvenPartition(products, split.MaxKBlockSize)
-	return singleSum(s, products, func(block, first int) int { return blocks.PartStart(block+1) - first })
 }

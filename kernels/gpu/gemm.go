@@ -1,5 +1,7 @@
 package gpu
 
+import "convoy/kernels/internal/split"
+
 // A gemm is a batch of matrix products C = A·B, in which A has m rows and B has n columns. For each plane
 // and each sum of its K blocks, it computes
 //
@@ -118,4 +120,10 @@ func singleSum(s *Stream, products int, lengthAt func(block, first int) int) kBl
 		starts = append(starts, int32(k))
 	}
 	return kBlocks{table(s, starts), table(s, []int32{0, int32(len(starts) - 1)}), 1}
+}
+
+// evenKBlocks cuts one sum evenly into the fewest K blocks of at most maxLength products.
+func evenKBlocks(s *Stream, products, maxLength int) kBlocks {
+	blocks := split.EvenPartition(products, maxLength)
+	return singleSum(s, products, func(block, first int) int { return blocks.PartStart(block+1) - first })
 }

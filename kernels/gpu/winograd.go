@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"convoy/kernels"
-	"convoy/kernels/internal/split"
 	"convoy/kernels/internal/winograd"
 )
 
@@ -64,8 +63,7 @@ func (c *winogradConvolution) pack(s *Stream, w []float32, backward bool) {
 func (p *winogradPass) pack(s *Stream, kernelSize int, w []float32, isBackward bool) {
 	inputs, outputs := p.in.channels.value, p.out.channels.value
 	if p.packedWeights == nil {
-		blocks := split.EvenPartition(inputs, winograd.MaxKBlockChannels)
-		p.blocks = singleSum(s, inputs, func(i, first int) int { return blocks.PartStart(i+1) - first })
+		p.blocks = evenKBlocks(s, inputs, winograd.MaxKBlockChannels)
 	}
 	Grow(s, &p.packedWeights, pointsPerTile*inputs*outputs)
 	s.forEach("winograd.transformFilter", inputs*outputs, define{"IN", kernelSize}, define{"OUT", pointsPerSide}, inputs, p.out.channels, isBackward, w, p.packedWeights)

@@ -41,10 +41,21 @@ func randomLayers(r *rand.Rand, channels, depth int) (layers nn.Chain) {
 	}
 	for range 1 + r.IntN(4) {
 		choices := []nn.Layer{
-			conv(channels), conv(channels), nn.Conv{Out: channels, Kernel: 3, Pad: 1, Groups: channels},
-			nn.BatchNorm{}, nn.BatchNorm{NoScale: true}, nn.LayerNorm{}, nn.LayerScale{Initial: 0.5}, nn.SqueezeExcite{Hidden: 3},
-			nn.ReLU{}, nn.GELU{}, nn.HardSwish{}, nn.Tanh{}, nn.Dropout{Rate: 0.2}, nn.StochasticDepth{Rate: 0.2},
-			nn.MaxPool{Kernel: 3, Stride: 1, Pad: 1}, nn.AvgPool{Kernel: 3, Stride: 1, Pad: 1},
+			conv(channels), conv(channels),
+			nn.Conv{Out: channels, Kernel: 3, Pad: 1, Groups: channels},
+			nn.BatchNorm{},
+			nn.BatchNorm{NoScale: true},
+			nn.LayerNorm{},
+			nn.LayerScale{Initial: 0.5},
+			nn.SqueezeExcite{Hidden: 3},
+			nn.ReLU{},
+			nn.GELU{},
+			nn.HardSwish{},
+			nn.Tanh{},
+			nn.Dropout{Rate: 0.2},
+			nn.StochasticDepth{Rate: 0.2},
+			nn.MaxPool{Kernel: 3, Stride: 1, Pad: 1},
+			nn.AvgPool{Kernel: 3, Stride: 1, Pad: 1},
 		}
 		next := choices[r.IntN(len(choices))]
 		if depth > 0 {
