@@ -179,7 +179,7 @@ func TestMeant(t *testing.T) {
 		}
 	}
 	for src, want := range map[string]string{
-		"Device: cuda":                          `x.yaml:1:1: unknown key "Device": the device is not part of a job: leave it out, and start train or the workers with --device gpu`,
+		"Device: cuda":                          `x.yaml:1:1: unknown key "Device": the device is not part of a job: give --device gpu to train or to the workers instead`,
 		"optimizer: {name: adam}":               `x.yaml:1:13: unknown key "optimizer.name": choose sgd, adam, adamw or muon with optimizer.type, and give its settings, such as optimizer.lr`,
 		"data: {train: a/train, val: a/val}":    `x.yaml:1:8: unknown key "data.train": give the folder that holds the training and the test examples as data.dir`,
 		`data: {dir: "C:\pets"}`:                `x.yaml:1:17: not valid YAML (found unknown escape character 'p'): between double quotes a backslash starts an escape sequence, so write a path without quotes`,

@@ -63,7 +63,7 @@ var words = map[string]string{
 // to do instead. The names are in the form that bare returns.
 var absent = []struct{ names, remedy string }{
 	{"optimizer optimizername optim solver adam adamw muon sgd", "choose sgd, adam, adamw or muon with optimizer.type, and give its settings, such as optimizer.lr"},
-	{"device gpu gpus ngpu ngpus cuda nocuda usecuda accelerator devices", "the device is not part of a job: leave it out, and start train or the workers with --device gpu"},
+	{"device gpu gpus ngpu ngpus cuda nocuda usecuda accelerator devices", "the device is not part of a job: give --device gpu to train or to the workers instead"},
 	{"numclasses nclasses nbclasses classes numlabels", "the data set says how many classes there are: leave it out"},
 	{"datatrain dataval datatest datavalidation traindata testdata valdata", "give the folder that holds the training and the test examples as data.dir"},
 	{"valsplit validationsplit testsize valsize validationfraction", "a tenth of each class is set aside where a data set has no test examples; `coordinator data import --validation` takes another part"},

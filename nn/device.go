@@ -13,7 +13,8 @@ import (
 // A Device computes the passes of networks in place of the CPU, with bit-identical results. NewGPU returns
 // one. Goroutines may share a Device, and then take turns.
 type Device interface {
-	// Name returns the device's name for display.
+	// ID returns the value of the flag --device that selects the device, and Name its name for display.
+	ID() string
 	Name() string
 	newAccelerator(n *Net) accelerator
 }
@@ -65,7 +66,7 @@ func (p *placement) leave(reason error) {
 	p.left = true
 	p.mu.Unlock()
 	if first {
-		p.note("computing on the CPU instead of " + p.device.Name() + ", with the same results: " + reason.Error())
+		p.note("computing on the CPU instead of " + p.device.ID() + ", with the same results: " + reason.Error())
 	}
 }
 

@@ -29,6 +29,7 @@ type gpuDevice struct {
 	passByStream map[*gpu.Stream]*gpuPass
 }
 
+func (d *gpuDevice) ID() string   { return d.driver.ID() }
 func (d *gpuDevice) Name() string { return d.driver.Name() }
 
 func (d *gpuDevice) newAccelerator(n *Net) accelerator {

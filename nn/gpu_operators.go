@@ -19,7 +19,7 @@ var cpuOnlyRewrites = []*graphRewrite{&shareDenseBlockBatchNormStats, &fuseNorms
 // each layer with one that runs on the GPU.
 func (g *gpuPass) buildOperators(n *Net) (ops *opChain, err error) {
 	if n.options.Mixed {
-		return nil, fmt.Errorf("%w for mixed precision", errNoGPUKernels)
+		return nil, fmt.Errorf("%w for mixed precision, in which all wide layers multiply int16", errNoGPUKernels)
 	}
 	plain := *n
 	plain.enabledGraphRewrites = slices.DeleteFunc(slices.Clone(n.enabledGraphRewrites), func(r *graphRewrite) bool { return slices.Contains(cpuOnlyRewrites, r) })

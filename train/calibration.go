@@ -35,7 +35,7 @@ func (s *session) reachAim(ctx context.Context, dir, home string) (last *evaluat
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil, failure.Interruptedf("interrupted before the threshold was chosen; the model is saved: continue with `%s`", resumeCommand(home))
+			return nil, failure.Interruptedf("interrupted before the threshold was chosen; the model is saved: continue with `%s`", s.resumeOnSameDevice(home))
 		case err != nil:
 			return nil, fmt.Errorf("choose the threshold of the trained model: %w", err)
 		case fitted != nil && (!best || last == nil):

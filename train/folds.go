@@ -74,7 +74,7 @@ func (r *run) pauseFolds(c localCluster) error {
 	if err != nil || pauseTrials(c.life, c.Client, open) != nil {
 		saved = "which keep their newest checkpoints"
 	}
-	return failure.Interruptedf("interrupted during the folds, %s: continue with `%s`", saved, resumeCommand(r.Dir))
+	return failure.Interruptedf("interrupted during the folds, %s: continue with `%s`", saved, r.resumeOnSameDevice(r.Dir))
 }
 
 const predicting = "predicting the held-out images"
@@ -93,7 +93,7 @@ func (r *run) crossValidate(ctx context.Context, c localCluster, s *api.JobStatu
 		r.emit(Progress{predicting, "folds", int64(done), int64(total)})
 	})
 	if err != nil && c.interrupted(ctx) {
-		return nil, failure.Interruptedf("interrupted before the folds were evaluated; the model is saved: continue with `%s`", resumeCommand(r.Dir))
+		return nil, failure.Interruptedf("interrupted before the folds were evaluated; the model is saved: continue with `%s`", r.resumeOnSameDevice(r.Dir))
 	}
 	if h == nil || err != nil {
 		return s, err

@@ -205,7 +205,7 @@ func (r *run) pause(c localCluster, id string) (*api.JobStatus, error) {
 
 // interruption says at which step the run was interrupted, and how to resume it.
 func (r *run) interruption(s *api.JobStatus) error {
-	resume := resumeCommand(r.Dir)
+	resume := r.resumeOnSameDevice(r.Dir)
 	switch {
 	case s == nil:
 		return failure.Interruptedf("interrupted while starting: continue with `%s`", resume)

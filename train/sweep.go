@@ -178,7 +178,7 @@ func (s *sweepRun) follow(ctx context.Context, c localCluster, planned job.Sweep
 	if pauseTrials(c.life, c.Client, record) != nil {
 		saved = "the trials keep their newest checkpoints"
 	}
-	return nil, failure.Interruptedf("interrupted; %s: continue with `%s`", saved, resumeCommand(s.Dir))
+	return nil, failure.Interruptedf("interrupted; %s: continue with `%s`", saved, s.resumeOnSameDevice(s.Dir))
 }
 
 // begin resumes the folder's sweep, or submits it if the folder has none yet.

@@ -153,7 +153,17 @@ func diskFull(dir string) error {
 	return failure.Mark(fmt.Errorf("the disk of %s is full: free some space, %s", platform.Quote(dir), remedy), ErrDiskFull)
 }
 
-func resumeCommand(dir string) string { return platform.Coordinator("train", "--resume", dir) }
+func resumeCommand(dir string, flags ...string) string {
+	return platform.Coordinator(append([]string{"train", "--resume", dir}, flags...)...)
+}
+
+// resumeOnSameDevice is resumeCommand with the session's device, which a run does not store.
+func (s *session) resumeOnSameDevice(dir string) string {
+	if s.Device == nil {
+		return resumeCommand(dir)
+	}
+	return resumeCommand(dir, "--device", s.Device.ID())
+}
 
 // setWorkers fills in the defaults of Workers and Threads.
 func (s *session) setWorkers(byDefault int) {

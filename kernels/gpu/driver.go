@@ -5,7 +5,8 @@ import "errors"
 // A Driver gives access to one device. It executes writes, launches and reads in the order of the calls.
 // It is not safe for concurrent use.
 type Driver interface {
-	// Name returns the device's name for display.
+	// ID returns the value of the flag --device that selects the device, and Name its name for display.
+	ID() string
 	Name() string
 	// Allocate returns a buffer of the given size, whose contents are undefined.
 	Allocate(bytes int) (Buffer, error)

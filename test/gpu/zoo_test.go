@@ -102,7 +102,7 @@ func (c zooCase) jobFile(photos string) string {
 func trainOn(t *testing.T, file job.File, device nn.Device) *train.Result {
 	t.Helper()
 	result, err := train.Run(t.Context(), file, train.Options{Dir: t.TempDir(), Device: device, Events: func(e train.Event) {
-		if note, ok := e.(train.Note); ok && device != nil && strings.Contains(string(note), device.Name()) {
+		if note, ok := e.(train.Note); ok && strings.Contains(string(note), fallbackNote) {
 			t.Error(note)
 		}
 	}})

@@ -9,7 +9,7 @@ import (
 // is neither a problem nor a warning.
 func GPUs(devices []opencl.Device, whyNone error) (all []Finding) {
 	if whyNone != nil {
-		return []Finding{found("gpu", "none, and only --device needs one: %v", whyNone)}
+		return []Finding{found("gpu", "none; %v", whyNone)}
 	}
 	for _, d := range devices {
 		f := found("gpu", "%s is %s, with %s and driver %s", d.ID, d.Name, host.Bytes(d.MemoryBytes), d.DriverVersion)
@@ -22,4 +22,12 @@ func GPUs(devices []opencl.Device, whyNone error) (all []Finding) {
 		all = append(all, f)
 	}
 	return all
+}
+
+// ChosenDevice judges the flag --device by the error with which it opens. A worker would compute on the CPU.
+func ChosenDevice(err error) []Finding {
+	if err == nil {
+		return nil
+	}
+	return []Finding{found("gpu", "%v", err).is(Warning, "name a usable device, or leave out --device and CONVOY_DEVICE")}
 }

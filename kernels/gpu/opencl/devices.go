@@ -183,5 +183,8 @@ func choose(list []Device, name string) (Device, error) {
 	if problems != nil {
 		return Device{}, errors.New(strings.Join(problems, "; "))
 	}
-	return Device{}, fmt.Errorf("this machine has no %s; OpenCL offers only %s", name, strings.Join(others, ", "))
+	if name == "gpu" {
+		return Device{}, fmt.Errorf("OpenCL finds no real GPU, but for tests you can name %s", strings.Join(others, " or "))
+	}
+	return Device{}, fmt.Errorf("OpenCL finds no such device, only %s", strings.Join(others, ", "))
 }

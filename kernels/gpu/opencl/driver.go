@@ -36,6 +36,9 @@ func (d Device) Open(cacheFolder string) (driver *Driver, err error) {
 	return driver, nil
 }
 
+// ID returns the device's ID, such as gpu:0.
+func (d *Driver) ID() string { return d.device.ID }
+
 // Name returns the device's name, as its driver reports it.
 func (d *Driver) Name() string { return d.device.Name }
 

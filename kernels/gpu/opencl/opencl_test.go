@@ -47,7 +47,8 @@ func TestChoose(t *testing.T) {
 		{[]Device{old, good, pocl}, "gpu:2", "PoCL"},
 		{[]Device{old, good}, "gpu:0", "gpu:0 (Old) is unusable, because it lacks float64"},
 		{[]Device{old, pocl}, "gpu", "gpu:0 (Old) is unusable, because it lacks float64"},
-		{[]Device{pocl}, "gpu", "this machine has no gpu; OpenCL offers only gpu:2 (PoCL)"},
+		{[]Device{pocl}, "gpu", "OpenCL finds no real GPU, but for tests you can name gpu:2 (PoCL)"},
+		{[]Device{good}, "gpu:7", "OpenCL finds no such device, only gpu:1 (Good)"},
 	} {
 		d, err := choose(c.list, c.name)
 		if err != nil {

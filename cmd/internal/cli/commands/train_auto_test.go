@@ -190,6 +190,7 @@ func TestAutoChoosesByTheTrainingImagesAlone(t *testing.T) {
 // A brokenGPU fails at its first use.
 type brokenGPU struct{ gpu.Driver }
 
+func (brokenGPU) ID() string                         { return "gpu:0" }
 func (brokenGPU) Name() string                       { return "a broken GPU" }
 func (brokenGPU) Allocate(int) (gpu.Buffer, error)   { return gpu.Buffer{}, errors.ErrUnsupported }
 func (brokenGPU) Compile(string) (gpu.Kernel, error) { return 0, errors.ErrUnsupported }

@@ -30,6 +30,9 @@ type ownWorker struct {
 	features int64 // bytes
 }
 
+// Device returns the flag --device.
+func (f *Flags) Device() *device.Flag { return &f.worker.device }
+
 func (w *ownWorker) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&w.on, "worker", false, "also compute: run a worker in this process")
 	flags.IntVar(&w.threads, "threads", 0, "with --worker, the number of compute threads (default: one for each core)")

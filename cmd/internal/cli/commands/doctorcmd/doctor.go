@@ -106,6 +106,8 @@ func (f *options) examine(c *cobra.Command) (all []doctor.Finding, err error) {
 	}
 	all = append(all, doctor.CPU(kernels.Implementation(), os.Getenv(kernels.Variable) != "", runtime.GOMAXPROCS(0)))
 	all = append(all, doctor.GPUs(device.List())...)
+	_, err = f.Device().Open()
+	all = append(all, doctor.ChosenDevice(err)...)
 	switch {
 	case m.hasCoordinator():
 		all = append(all, doctor.Memory("a coordinator here", host.Memory(), need.CoordinatorFor(1)))

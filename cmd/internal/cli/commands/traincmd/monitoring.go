@@ -78,7 +78,7 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 	}
 	m.notes = cli.NewBriefing(c)
 	if o.Device != nil {
-		m.print("device %s (the first step waits while new kernels compile)\n", printable.Text(o.Device.Name()))
+		m.print("device %s, %s (steps wait for any kernels that it must compile)\n", o.Device.ID(), printable.Text(o.Device.Name()))
 	}
 	o.Events, o.Notices, o.Around = m.show, m.tell, m.around
 	o.Configure = func(cfg *coordinator.Config) { cfg.Metrics = replica }
