@@ -183,7 +183,7 @@ func (w *Worker) loadJob(ctx context.Context, jobID string, meter *stream.DataLo
 // deviceNote returns the function that reports why a network of a job has left the worker's device.
 func (w *Worker) deviceNote(jobID string) func(message string) {
 	return func(message string) {
-		w.cfg.Log.Warn("the CPU computes in place of the GPU", zap.String("job", jobID), zap.String("reason", message))
+		w.cfg.Log.Warn("the CPU computes in place of the GPU", zap.String("job", jobID), zap.String("error", message))
 		if w.cfg.DeviceNote != nil {
 			w.cfg.DeviceNote(message)
 		}

@@ -96,7 +96,7 @@ func (f *Flag) OpenForWorker(log *zap.Logger) nn.Device {
 		log.Warn("the GPU cannot be used, so the worker computes on the CPU", zap.String("device", f.gpu), zap.Error(err))
 		return nil
 	}
-	log.Info("the worker computes on a GPU", zap.String("device", device.ID()), zap.String("name", device.Name()))
+	log.Info("the worker computes on a GPU", zap.String("device", device.ID()), zap.String("device_name", device.Name()))
 	return device
 }
 
