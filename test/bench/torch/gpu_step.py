@@ -8,6 +8,7 @@ gets a line with the images_per_second of the faster memory layout. The arithmet
   tf32           PyTorch's defaults, with which convolutions use TF32
   bfloat16       autocast, with cuDNN's autotuner
 """
+
 import argparse
 import functools
 import json

@@ -56,7 +56,7 @@ func (f *Flag) Set(name string) error {
 	case gpuName.MatchString(name):
 		f.gpu, f.openGPU = name, sync.OnceValues(func() (nn.Device, error) { return openGPU(name) })
 	case name == "mps":
-		return errors.New("Apple's GPUs are not supported: use cpu")
+		return errors.New("there is no support for Apple's GPUs: use cpu")
 	case name != "" && foreignGPUName.MatchString(name) && strings.Contains(name, ","):
 		return errors.New("a process uses one GPU: give gpu or gpu:N, and start a worker for each further GPU")
 	case name != "" && foreignGPUName.MatchString(name):
