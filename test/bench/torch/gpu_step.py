@@ -17,10 +17,10 @@ import sys
 import time
 
 import torch
+from step import Step, network
 from torch import nn
 
 import models
-from step import Step, network
 
 
 def choose(arithmetic: str) -> None:
