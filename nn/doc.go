@@ -36,6 +36,7 @@
 //	chain.go       running operators in sequence, and planning their buffers
 //	plan.go        the list of graph rewrites; each rewrite is a file plan_*.go
 //	pass.go        Batch and Pass: training
+//	run_context.go the state that all operators share during a pass
 //	teams.go       dividing a batch among teams of threads
 //	inference.go   Inference and Run: prediction
 //	device.go      computing on a GPU instead, which the files gpu*.go implement

@@ -12,16 +12,6 @@ func ActivationBackward(s *Stream, a kernels.Activation, pixels, c int, y, gy, g
 	layoutsOfPixels(s, pixels, c).forEachColumn(s, "elementwise.activationBackward", a, y, gy, gx)
 }
 
-// ReLUForward is ActivationForward for a ReLU.
-func ReLUForward(s *Stream, pixels, c int, x, y Maps) {
-	ActivationForward(s, kernels.ReLU, pixels, c, x, y)
-}
-
-// ReLUBackward is ActivationBackward for a ReLU.
-func ReLUBackward(s *Stream, pixels, c int, y, gy, gx Maps) {
-	ActivationBackward(s, kernels.ReLU, pixels, c, y, gy, gx)
-}
-
 // Dropout computes y[i] = x[i] · 1/(1−rate) if keep[i] ≠ 0, else 0. keep is a device slice. y may be the same
 // memory as x.
 func Dropout(s *Stream, rate float32, keep []uint8, x, y []float32) {
