@@ -152,7 +152,7 @@ func (f *draft) chooseRegularisation() {
 
 // chooseAugment chooses the augmentation for a number of epochs from scratch.
 func (f *draft) chooseAugment(d Data, epochs int) {
-	if f.listsTransforms() {
+	if f.statesAugmentation() {
 		return
 	}
 	height, width := f.augmentedSize()
@@ -174,7 +174,7 @@ func (f *draft) chooseAugment(d Data, epochs int) {
 
 // chooseFlip mirrors images if the data set allows it.
 func (f *draft) chooseFlip() {
-	if !f.listsTransforms() && f.claim(OriginEffort, "augment.flip") {
+	if !f.statesAugmentation() && f.claim(OriginEffort, "augment.flip") {
 		f.Augment.Flip, f.Augment.Alternate = f.learned().Symmetric, f.learned().Symmetric
 	}
 }
@@ -197,7 +197,7 @@ func (f *draft) strengthenTuning(d Data, headOnly bool) {
 		return
 	}
 	f.chooseFlip()
-	if !headOnly && !f.listsTransforms() && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
+	if !headOnly && !f.statesAugmentation() && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
 		choose(f, OriginEffort, "augment.resized_crop", &f.Augment.ResizedCrop, f.level().resizedCrop)
 	}
 	f.chooseViews(d, false)

@@ -83,11 +83,14 @@ func (f *draft) chooseTransferAugment() {
 	switch d, headOnly := f.data, f.headOnly(); {
 	case f.hasEffort():
 		f.strengthenTuning(d, headOnly)
+	case f.statesAugmentation():
 	case !d.Kind().Has(target.Cropping): // and a mirror would change a position or an angle
-		choose(f, OriginWeights, "augment", &f.Augment, Augment{})
+		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, false)
+		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0)
 	case f.module() != nil && f.module().Ready:
 	case f.published() && !headOnly && f.Input.Fit == FitCrop:
-		choose(f, OriginWeights, "augment", &f.Augment, Augment{Flip: true, ResizedCrop: 0.7})
+		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, true)
+		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0.7)
 	}
 }
 
@@ -102,11 +105,11 @@ func (f *draft) keepClassesApart() {
 	case found == nil:
 	case found.Unread:
 		f.tell(notice.Notef("mirroring_untested", "images are also mirrored, and the data set is too large to download for a test of whether that turns one class into another").
-			Advise("if left and right matter, add `--set augment.flip=false --set augment.resized_crop=%v`", f.Augment.ResizedCrop))
+			Advise("if left and right matter, add `--set augment.flip=false`"))
 	case found.Pair != nil:
 		f.change().mirroredClasses = true
 		f.tell(notice.Notef("mirrored_classes", "images are not mirrored, because classes %q and %q look like each other's mirror images", found.Pair[0], found.Pair[1]).
-			Advise("if left and right do not matter, add `--set augment.flip=true --set augment.resized_crop=%v`", f.Augment.ResizedCrop))
+			Advise("if left and right do not matter, add `--set augment.flip=true`"))
 	}
 	if f.origin.mirroredClasses {
 		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, false)

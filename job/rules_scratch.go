@@ -62,7 +62,9 @@ func repeatsExamples(f *draft) bool {
 // chooseShift moves images by an eighth, which unlike mirroring suits all classes.
 func (f *draft) chooseShift() {
 	height, width := f.augmentedSize()
-	choose(f, OriginData, "augment", &f.Augment, Augment{Shift: min(height/8, width/8, maxPad)})
+	if !f.statesAugmentation() && f.Augment.Crop == 0 { // augment.crop moves them already
+		choose(f, OriginData, "augment.shift", &f.Augment.Shift, min(height/8, width/8, maxPad))
+	}
 }
 
 // augmentedSize returns the size of the images that augmentation changes: the fitted ones, or else the stored ones.

@@ -44,10 +44,8 @@ func (f File) bundles(was *File, u Update) (all []bundle) {
 	// The job gives a key, or a program has set its field.
 	own := func(k *key) bool { return f.Gives(k.path) || k.used(&f) && f.chosen(k.path) == "" }
 
-	augment := keysUnder("augment.")
-	isEmpty := f.Gives("augment") && !slices.ContainsFunc(augment, own)
-	for _, k := range augment {
-		all = append(all, bundle{keys: []*key{k}, decided: own(k) || isEmpty || f.Gives(transform.Key) || f.hasEffort() || u.Scripted})
+	for _, k := range keysUnder("augment.") {
+		all = append(all, bundle{keys: []*key{k}, decided: own(k) || f.statesAugmentation() || f.hasEffort() || u.Scripted})
 	}
 
 	// One way of balancing replaces another, since two would overcorrect.
@@ -119,7 +117,7 @@ func (f *draft) take(from Origin, k *key, other *File) {
 	if !f.claim(from, k.path) {
 		return
 	}
-	if k.isIn("augment") { // the defaults replace the whole group
+	if k.isIn("augment") { // so that no default adds to the run's augmentation
 		f.claim(from, "augment")
 	}
 	values := k.fields(other)

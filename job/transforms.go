@@ -2,6 +2,7 @@ package job
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/goccy/go-yaml/ast"
 
@@ -89,6 +90,9 @@ func (a Augment) fitsStored(d Data) error {
 	return steps.Fits(d.Channels, d.Height, d.Width)
 }
 
-// listsTransforms reports whether the job spells its augmentation out, even as an empty list. An effort
-// adds nothing to that.
-func (f *File) listsTransforms() bool { return f.Gives(transform.Key) || f.Augment.Transforms != "" }
+// statesAugmentation reports whether the job says all about its augmentation, so that it gets no default one. That
+// is the meaning of a list of transforms, even an empty one, and of augment: {}.
+func (f *File) statesAugmentation() bool {
+	isEmpty := f.Gives("augment") && !slices.ContainsFunc(keysUnder("augment."), func(k *key) bool { return f.Gives(k.path) })
+	return isEmpty || f.Gives(transform.Key) || f.Augment.Transforms != ""
+}
