@@ -18,4 +18,5 @@ optimizer:
   momentum: 0.9
   nesterov: true
   weight_decay: 0.0005
+  clip_norm: 0
 schedule: {type: cosine, warmup_epochs: 1}

@@ -2,7 +2,7 @@
 # is what `coordinator data import` wrote, or CIFAR's own files; every key of
 # input and augment is described in docs/reference/preprocessing.md.
 name: cifar
-model: vgg11/4
+model: {name: vgg11/4, init: auto}
 data: {name: cifar10, dir: cifar10}
 input:
   normalize: dataset    # by each channel's mean and deviation
@@ -15,4 +15,5 @@ optimizer:
   lr: 0.01
   momentum: 0.9
   weight_decay: 0.0005
+  clip_norm: 0
 schedule: {type: cosine, warmup_epochs: 1}

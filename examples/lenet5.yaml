@@ -2,10 +2,12 @@
 # to 1.175, which is the model's own; its loss is the paper's (equation 9).
 model: lenet5
 data: {name: mnist, dir: mnist}
+input: {normalize: auto}
 epochs: 15
 batch: 64
 augment: {shift: 1}
 optimizer:
   lr: 0.004
   momentum: 0.9
+  clip_norm: 0
 schedule: {type: cosine}

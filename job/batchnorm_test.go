@@ -13,7 +13,7 @@ func TestSmallMicroBatchesAreAvoidedOrReported(t *testing.T) {
 	}{
 		{"model: resnet20", 8, ""},
 		{"model: resnet20\nbatch: 32", 2, ""},
-		{"model: resnet20\nbatch: 32\noptimizer: {lr: 0.1}", 8, "micro_batches: 4 or batch: 64"},
+		{"model: resnet20\nbatch: 32\nmicro_batches: 8", 8, "micro_batches: 4 or batch: 64"},
 		{"model: resnet20\nbatch: 4\nstages: [{epochs: 1, freeze: backbone}, {statistics: given}]", 1, ""},
 		{"model: resnet20\nbatch: 4\nstages: [{epochs: 1, statistics: given}, {statistics: batch}]", 1, "batch: 8"},
 		{"model: vgg11-bn/4\nbatch: 4", 1, "batch: 8"},
@@ -25,6 +25,7 @@ func TestSmallMicroBatchesAreAvoidedOrReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		f = forData(f, Data{})
 		if _, remedy, _ := strings.Cut(strings.Join(warningsOf(f, 1), ""), ": set "); remedy != c.remedy || f.MicroBatches != c.microBatches {
 			t.Errorf("%q: %d micro-batches and the remedy %q, want %d and %q", c.file, f.MicroBatches, remedy, c.microBatches, c.remedy)
 		}

@@ -23,7 +23,20 @@ var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 // Check returns an error for the first value of f that is out of range or
 // contradicts another value. The error gives the position and the remedy. Check
 // does not know which models and data sets exist; other packages check that.
+//
+// Defaults that are still open may settle a contradiction. A job is then wrong only if it is wrong with the
+// defaults of two very different data sets.
 func (f File) Check() error {
+	err := f.preview(Data{}).check()
+	if err != nil && f.awaitsData() && f.preview(smallColourSet).check() == nil {
+		return nil
+	}
+	return err
+}
+
+var smallColourSet = Data{Train: 1000, Val: 100, Test: 100, Classes: 2, Channels: 3, Height: 32, Width: 32}
+
+func (f File) check() error {
 	for _, k := range keys {
 		if err := k.check(&f); err != nil {
 			return f.Errorf(k.path, "%w", err)
@@ -41,7 +54,7 @@ func (f File) Check() error {
 	if err := f.checkPretrained(); err != nil {
 		return f.Errorf("model.pretrained", "%w", err)
 	}
-	if key, err := checkSchedule(f.expectedSchedule(), f.Optimizer, f.Batch, f.Epochs); err != nil {
+	if key, err := checkSchedule(f.Schedule, f.Optimizer, f.Batch, f.Epochs); err != nil {
 		return f.Errorf(key, "%w", err)
 	}
 	if key, err := f.fitStages(); err != nil {

@@ -51,7 +51,7 @@ func TestErrorsOfCurvesAndGroups(t *testing.T) {
 		{"schedule: {curve: [[1, 0, 1]]}", "whole number from 2"},
 		{"schedule: {curve: [[1.5, 1]]}", "whole number"},
 		{"schedule: {curve: [[1, 2]]}", "from 0 to 1"},
-		{momenta + "optimizer: {lr: 1}", "needs an optimizer with a momentum"},
+		{momenta + "optimizer: {momentum: 0}", "needs an optimizer with a momentum"},
 		{momenta + "optimizer: muon", "cannot follow a curve"},
 		{momenta + "local_steps: 2", "leave out local_steps"},
 		{momenta + "stages: [{lr_factor: 2}]", "set stages to none"},
@@ -61,7 +61,7 @@ func TestErrorsOfCurvesAndGroups(t *testing.T) {
 		{"parameter_groups: [{tensors: a}, {tensors: a}]", "a second time"},
 		{"optimizer: adadelta", "set optimizer.lr"},
 		{"optimizer: {type: adagrad, lr: 1, beta2: 0.5}", "not adagrad"},
-		{"optimizer: {lr: 1, dampening: 0.5}", "needs a momentum"},
+		{"optimizer: {momentum: 0, dampening: 0.5}", "needs a momentum"},
 		{"optimizer: {type: muon, clip_value: 1}", "not for type muon"},
 	} {
 		if _, _, err := training(c[0]); err == nil || !strings.Contains(err.Error(), c[1]) {

@@ -11,9 +11,8 @@ import (
 // These are the sizes of Default.
 const defaultEpochs, defaultBatch, defaultMicroBatches = 3, 256, 8
 
-// Default returns a file that lacks only the model and the data. If a file
-// gives no learning rate, Parse and Resolve replace some of these values by
-// those of DefaultsFor.
+// Default returns a file that lacks only the model and the data. In a parsed file, Resolve replaces
+// some of these values by those of DefaultsFor.
 func Default() File {
 	return File{
 		Epochs: defaultEpochs, Batch: defaultBatch, MicroBatches: defaultMicroBatches, LocalSteps: 1, Seed: 1, Algorithm: AlgorithmAuto, Loss: LossAuto, Init: InitAuto,

@@ -19,7 +19,7 @@ func TestApplyDefaults(t *testing.T) {
 		{"model: vgg11/4", Data{Train: 5000, Channels: 3}, 32, 0.0071, 0.9},
 		{"model: lenet-relu\nbatch: 64", photos, 64, 0.06, 0.9},
 		{"model: lenet-relu\nmicro_batches: 16", photos, 16, 0.03, 0.9},
-		{"model: lenet-relu\noptimizer: {lr: 0.2}", photos, 256, 0.2, 0},
+		{"model: lenet-relu\noptimizer: {lr: 0.2}", photos, 8, 0.2, 0.9},
 		{"model: {layers: [{type: linear, out: 10}]}", photos, 256, 0.2, 0},
 	} {
 		f, err := Parse([]byte("data: cats\n"+c.source), "job.yaml")

@@ -20,6 +20,7 @@ type Value struct {
 // Values returns the value and the origin of each of Settings.
 func (f File) Values() []Value {
 	var all []Value
+	f = f.preview(Data{})
 	for i, text := range SettingsIn(f.YAML()) {
 		s := settings()[i]
 		v := Value{s.Key, text, f.Origin(s.Key)}
@@ -51,7 +52,7 @@ func subject(key string) bool {
 // Without withValues the notes name only the keys, which suits the trials of a
 // sweep.
 func (f File) Explain(withValues bool) (notes notice.List) {
-	if f.origin == nil || f.origin.read == nil {
+	if !f.wasParsed() {
 		return nil
 	}
 	if dropped := f.dropped(); dropped != nil {
@@ -61,8 +62,7 @@ func (f File) Explain(withValues bool) (notes notice.List) {
 	if f.choiceOf("stages").rule == noHeadStageRule {
 		notes = append(notes, notice.Notef("no_head_stage", "stages: the head is not trained first, because it is frozen or the network has no backbone"))
 	}
-	expectsNoDefaults := f.module() != nil && f.hasOwnOptimizer() || f.fromScript()
-	if expectsNoDefaults || f.origin.record {
+	if f.fromScript() || f.origin.record {
 		return notes
 	}
 	causes, changes := f.changedDefaults()
@@ -104,7 +104,6 @@ func (f File) changedDefaults() (causes []string, changes []jobfacts.Change) {
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes
 		case slices.Contains(adamKeys, v.Key) && (v.Value == "" || usual[i].Value == ""): // it comes and goes with the type
-		case parent(v.Key) == "criterion": // it gives a module's own learning rate the meaning that it has in PyTorch
 		case usual[i].Value == MetricAccuracy && !f.Facts().data().Kind().Measures(MetricAccuracy): // it stands for no metric
 		case v.Value != usual[i].Value:
 			changed, changes = append(changed, i), append(changes, change(v.Key, usual[i].Value, v.Value))
@@ -133,6 +132,7 @@ func (f File) changedDefaults() (causes []string, changes []jobfacts.Change) {
 // facts of f.
 func (f File) subjectWith(overrides ...string) File {
 	typed, facts := unread(""), f.Facts()
+	typed.recognise()
 	typed.Data, typed.Weights.From, typed.Effort, typed.origin.learned = f.Data, f.Weights.From, f.Effort, f.learned()
 	typed.Teacher = Teacher{From: f.Teacher.From, Loaded: f.Teacher.Loaded}
 	if f.Origin("model.layers") != OriginWeights { // otherwise the facts have the network
@@ -144,7 +144,6 @@ func (f File) subjectWith(overrides ...string) File {
 	for _, o := range overrides {
 		_ = typed.Set(o) // a value that is invalid by itself changes nothing
 	}
-	typed = typed.withInitialDefaults()
 	other, _, _ := Resolve(typed, facts) // a key that is invalid by itself leaves the other keys valid
 	if facts.Network != nil && len(f.Weights.Freeze) > 0 && len(other.Weights.Freeze) == 0 {
 		facts.Network = facts.Network.unfrozen()

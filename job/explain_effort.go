@@ -11,7 +11,7 @@ import (
 // idleEffort returns a note if the job's effort gives the same model as the next lower one, or as no effort.
 // It finds that out by resolving the job with both, so it needs to know no rule.
 func (f File) idleEffort() notice.Notice {
-	if !f.hasEffort() || f.origin.withoutDefaults == nil || f.Facts().Choice != nil { // auto's effort also sets the input size
+	if !f.hasEffort() || f.origin.typed == nil || f.Facts().Choice != nil { // auto's effort also sets the input size
 		return notice.Notice{}
 	}
 	facts := f.Facts()
@@ -46,7 +46,7 @@ func (f File) idleEffort() notice.Notice {
 
 // recipeWithEffort returns the hash of the recipe that the job would have with another effort.
 func (f File) recipeWithEffort(effort int, facts Facts) digest.Sum {
-	typed := *f.origin.withoutDefaults
+	typed := *f.origin.typed
 	typed.Effort = effort
 	// A job without an effort inherits more of an earlier run than was tried. Such settings can usually be trained.
 	trainable := map[string]bool{}
@@ -55,6 +55,6 @@ func (f File) recipeWithEffort(effort int, facts Facts) digest.Sum {
 	}
 	maps.Copy(trainable, facts.Trainable)
 	facts.Trainable = trainable
-	other, _, _ := Resolve(typed.withInitialDefaults(), facts) // the effort causes no error
+	other, _, _ := Resolve(typed, facts) // the effort causes no error
 	return other.Recipe(facts.data()).Hash()
 }

@@ -9,7 +9,7 @@ import (
 	"convoy/internal/notice"
 )
 
-// File is a job file with its defaults filled in. The zero value is not usable:
+// File is a job file. Resolve fills in its defaults. The zero value is not usable:
 // start with Parse, or with Default and Set.
 type File struct {
 	Name         string  // default: the model's name
@@ -161,8 +161,8 @@ type Checkpoint struct {
 }
 
 // Parse reads a job file, applies the overrides ("optimizer.lr=0.05") in order,
-// takes the model's defaults for keys that neither gives, and checks
-// the result. Errors give the file name, line and column. The file name has no
+// and checks the result. The defaults of training depend on the data set, so
+// until Resolve chooses them their fields have the values of Default. Errors give the file name, line and column. The file name has no
 // other use.
 func Parse(src []byte, filename string, overrides ...string) (File, error) {
 	f := unread(filename)
@@ -188,14 +188,14 @@ func unread(filename string) File {
 	return f
 }
 
-// complete applies the overrides and the defaults to a file that was read, and checks it.
+// complete applies the overrides to a file that was read, and checks it.
 func (f File) complete(overrides []string) (File, error) {
 	for _, o := range overrides {
 		if err := f.Set(o); err != nil {
 			return File{}, err
 		}
 	}
-	f = f.withInitialDefaults()
+	f = f.withoutFacts()
 	if err := f.Check(); err != nil {
 		return File{}, err
 	}

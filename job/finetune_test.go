@@ -79,8 +79,8 @@ func TestFineTuningSuitsTheNetwork(t *testing.T) {
 	}
 }
 
-func TestALearningRateKeepsTheStagesOnlyOfPublishedWeights(t *testing.T) {
-	if f, _ := tuned(t, 500, "model.weights=w.pt", "optimizer.lr=0.01"); f.Stages != nil || f.Optimizer.adam() || f.Epochs != defaultEpochs {
+func TestALearningRateKeepsTheStages(t *testing.T) {
+	if f, _ := tuned(t, 500, "model.weights=w.pt", "optimizer.lr=0.01"); len(f.Stages) != 2 || !f.Optimizer.adam() || f.Optimizer.LR != 0.01 {
 		t.Errorf("a file's weights: stages %v, optimizer %+v, %d epochs", f.Stages, f.Optimizer, f.Epochs)
 	}
 	usual, _ := tuned(t, 500, "model.pretrained=true")

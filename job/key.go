@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -43,6 +44,14 @@ func (k *key) used(f *File) bool {
 		return k.written(f) != k.written(&defaultFile)
 	}
 	return k.get(f) != k.get(&defaultFile)
+}
+
+// copy gives the key in one file the value that it has in another.
+func (k *key) copy(to, from *File) {
+	values := k.fields(from)
+	for i, field := range k.fields(to) {
+		reflect.ValueOf(field).Elem().Set(reflect.ValueOf(values[i]).Elem())
+	}
 }
 
 // usedIf spares used the writing of a long value.

@@ -141,7 +141,7 @@ var keys = []key{
 	wholeKey("input.pad", func(f *File) *int { return &f.Input.Pad }, 0, maxPad, "Pads each side of the resized image with this many black pixels.").
 		withGroup(),
 	choiceKey("input.normalize", func(f *File) *string { return &f.Input.Normalize }, normalizations, wantNormalize, "Input normalisation. auto is the model's own, and unit divides by 255. dataset, imagenet and custom standardise with the statistics of the training split, those of ImageNet, or input.mean and input.std. range scales from input.low to input.high.").or(byModel(NormalizeAuto)).
-		withGroup().example(NormalizeUnit, NormalizeSet, NormalizeImageNet).flag("normalize", "name", "input normalisation: auto, unit, dataset or imagenet (default the model's own, auto with --lr)"),
+		withGroup().example(NormalizeUnit, NormalizeSet, NormalizeImageNet).flag("normalize", "name", "input normalisation: auto, unit, dataset or imagenet (default the model's own)"),
 	floatKey("input.low", func(f *File) *float32 { return &f.Input.Low }, bounds{finite, "such as 0"}, "Value of a black pixel when input.normalize is range.").
 		when(func(f *File) bool { return f.Input.Normalize == NormalizeRange }).given("input={normalize: range, low: -1, high: 1}"),
 	floatKey("input.high", func(f *File) *float32 { return &f.Input.High }, bounds{finite, "such as 1"}, "Value of a white pixel when input.normalize is range.").
@@ -249,10 +249,10 @@ var keys = []key{
 		completedBy(completeEarlyStop).given("early_stop.patience=2"),
 	textKey("optimizer.type", func(f *File) *string { return &f.Optimizer.Type }, noCheck, "Optimizer. All but muon have the same update rule as in PyTorch. muon orthogonalises the updates of the hidden layers in blocks of optimizer.block_rows, and uses AdamW for the rest. The types after muon need optimizer.lr.").of(optimizerNames(optimizerTypes)...).or("sgd; adamw when fine-tuning; usually muon with effort"). // optim.Check knows the types
 																																																					completedBy(completeOptimizer).after("optimizer.clip_norm").flag("optimizer", "name", "optimizer: sgd, adam, adamw, muon, or another optimizer.type (default sgd, or adamw when fine-tuning)"),
-	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate. Setting it turns off the other tuned defaults, as the introduction explains, but not those of Muon or effort.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
-		when(always).flag("lr", "x", "learning rate; setting it turns off the model's other tuned defaults, except with --effort or muon; see coordinator help job-file (default the model's own)"),
+	floatKey("optimizer.lr", func(f *File) *float32 { return &f.Optimizer.LR }, positive, "Learning rate.").or("the model's; 0.001 for Adam and AdamW; depends on the data when fine-tuning").
+		when(always).flag("lr", "x", "learning rate (default the model's own)"),
 	floatKey("optimizer.momentum", func(f *File) *float32 { return &f.Optimizer.Momentum }, fraction, "Momentum of SGD, Muon and RMSprop.").or(byModel("0")).
-		when(func(f *File) bool { return !f.Optimizer.kind().lacks("momentum") }).flag("momentum", "x", "momentum of SGD or Muon (default the model's own, 0 with --lr)"),
+		when(func(f *File) bool { return !f.Optimizer.kind().lacks("momentum") }).flag("momentum", "x", "momentum of SGD or Muon (default the model's own)"),
 	boolKey("optimizer.nesterov", func(f *File) *bool { return &f.Optimizer.Nesterov }, "Uses Nesterov momentum in SGD and Muon. It needs a momentum above 0.").
 		when(func(f *File) bool { return !f.Optimizer.kind().lacks("nesterov") }).given("optimizer.momentum=0.9").flag("nesterov", "bool", "use Nesterov momentum"),
 	floatKey("optimizer.weight_decay", func(f *File) *float32 { return &f.Optimizer.WeightDecay }, notNegative, "Weight decay: decoupled for AdamW and Muon, and otherwise an L2 penalty.").or("0; 0.01 for AdamW; depends on the steps with Muon").
@@ -260,7 +260,7 @@ var keys = []key{
 	boolKey("optimizer.decay_biases", func(f *File) *bool { return &f.Optimizer.DecayBiases }, "Applies weight decay to biases and normalisation scales too.").
 		when(always).flag("decay-biases", "bool", "apply weight decay to biases and normalisation scales too (default true)"),
 	floatKey("optimizer.clip_norm", func(f *File) *float32 { return &f.Optimizer.ClipNorm }, bounds{notNegative.contain, "above 0, or 0 for no clipping"}, "Gradient clipping: the maximum norm of the whole gradient, as in `clip_grad_norm_`.").or(byModel("0")).
-		when(always).flag("clip-norm", "x", "clip the gradient to this norm, 0 for no clipping (default the model's own, 0 with --lr)"),
+		when(always).flag("clip-norm", "x", "clip the gradient to this norm, 0 for no clipping (default the model's own)"),
 	optionalKey("optimizer.beta1", func(f *File) *Optional { return &f.Optimizer.Beta1 }, fraction, "Decay rate of the first moment in Adam and its variants. Within Muon the default is 0.8.").
 		given("optimizer.type=adam"),
 	optionalKey("optimizer.beta2", func(f *File) *Optional { return &f.Optimizer.Beta2 }, fraction, "Decay rate of the second moment in Adam and its variants. Within Muon the default is 0.95. It is also RMSprop's alpha (0.99) and Adadelta's rho (0.9).").
@@ -293,8 +293,8 @@ var keys = []key{
 		withGroup().given("average.decay=0.9"),
 	wholeKey("average.every", func(f *File) *int { return &f.Optimizer.Average.Every }, 0, maxCount, "Number of training steps between EMA updates.").or("1").
 		omits("1").given("average.decay=0.9"),
-	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, lists.Or(schedules), "Learning rate schedule. plateau lowers the rate when schedule.metric stops improving, as ReduceLROnPlateau does.").or("the model's, or linear when fine-tuning; constant if optimizer.lr turns the defaults off").
-		when(always).example(ScheduleCosine, ScheduleLinear).flag("schedule", "name", "learning rate schedule: constant, step, cosine, linear or plateau (default the model's own, constant with --lr)"),
+	choiceKey("schedule.type", func(f *File) *string { return &f.Schedule.Type }, schedules, lists.Or(schedules), "Learning rate schedule. plateau lowers the rate when schedule.metric stops improving, as ReduceLROnPlateau does.").or("the model's, or linear when fine-tuning; constant for a list of layers").
+		when(always).example(ScheduleCosine, ScheduleLinear).flag("schedule", "name", "learning rate schedule: constant, step, cosine, linear or plateau (default the model's own)"),
 	listKey("schedule.milestones", "list of epochs", func(f *File) *[]int { return &f.Schedule.Milestones }, numberList, setMilestones, checkMilestones, "Epochs after which the step schedule multiplies the learning rate by gamma, as in MultiStepLR.").
 		when(func(f *File) bool { return f.Schedule.Type == ScheduleStep && f.Schedule.Every <= 0 }).example("[1, 2]").given("schedule={type: step, milestones: [1]}"),
 	wholeKey("schedule.every", func(f *File) *int { return &f.Schedule.Every }, 0, maxCount, "Interval in epochs at which the step schedule multiplies the learning rate by gamma, as in StepLR.").
@@ -431,9 +431,9 @@ var (
 // leading describes File.leadingMetric.
 const leading = "accuracy; balanced_accuracy with class weights or balanced sampling; mean_average_precision for multi-label data; mae for regression, and r2 with several targets"
 
-// byModel describes a default that the model chooses unless the job gives a learning rate.
+// byModel describes a default that a named model chooses.
 func byModel(otherwise string) string {
-	return "the model's; " + otherwise + " if optimizer.lr is set"
+	return "the model's; " + otherwise + " for a list of layers"
 }
 
 // shorthands lists the groups that may be written as one text, with the key

@@ -43,8 +43,8 @@ func mustParse(t *testing.T, text []byte, overrides ...string) File {
 	return f
 }
 
-// plainJob has a learning rate, so that no key changes the defaults of others.
-var plainJob = []byte("model: lenet\ndata: digits\noptimizer: {lr: 0.1}")
+// plainJob states the settings for which its model has defaults.
+var plainJob = []byte("model: {name: lenet, init: auto}\ndata: digits\ninput: {normalize: auto}\noptimizer: {lr: 0.1, momentum: 0, clip_norm: 0}\nschedule: constant")
 
 // dataFor returns a data set that suits a job.
 func dataFor(f File) Data {
@@ -73,6 +73,7 @@ func TestEveryKey(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%v: add .example(VALUE) or .given(OVERRIDE) to the row", err)
 				}
+				f = forData(f, Data{})
 				checkRecord(t, f)
 				checkRecipe(t, f)
 				checkFlag(t, k, before, value)

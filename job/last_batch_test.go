@@ -58,7 +58,7 @@ func TestSharedSteps(t *testing.T) {
 // A new job gets the remedy. One that must keep its digest gets the warning. Both stay as they are
 // when the written file is read again.
 func TestLastBatchIsProtectedOrReported(t *testing.T) {
-	const base = "model: resnet20\ndata: digits\nbatch: 64\noptimizer: {lr: 0.1}\n"
+	const base = "model: resnet20\ndata: digits\nbatch: 64\nmicro_batches: 8\n"
 	parse := func(text string) File {
 		f, err := Parse([]byte(text), "job.yaml")
 		if err != nil {
@@ -78,7 +78,7 @@ func TestLastBatchIsProtectedOrReported(t *testing.T) {
 		{text: base, train: 320},
 		{text: base, train: 352},
 		{text: base, train: 336, frozen: true},
-		{text: base + "micro_batches: 2", train: 336},
+		{text: strings.Replace(base, "micro_batches: 8", "micro_batches: 2", 1), train: 336},
 		{text: base + "drop_last: true", train: 336},
 		{text: base + "stages: [{statistics: given}]", train: 336},
 		{text: base + "stages: [{epochs: 1, statistics: given}, {statistics: batch}]", train: 336, share: true},

@@ -105,7 +105,7 @@ func (o *Optimizer) adamFields() []*Optional { return []*Optional{&o.Beta1, &o.B
 // checkOptimizer checks the optimizer's keys against each other, and returns the one that is wrong.
 func (f File) checkOptimizer() (key string, err error) {
 	o, kind := f.Optimizer, f.Optimizer.kind()
-	if kind.usualLR != 0 && f.tuned() && !f.Gives("optimizer.lr") {
+	if kind.usualLR != 0 && f.wasParsed() && !f.Gives("optimizer.lr") {
 		return "optimizer.type", fmt.Errorf("%s has no tuned learning rate: set optimizer.lr, for example to PyTorch's %v", kind.name, kind.usualLR)
 	}
 	for _, s := range o.ownSettings() {
@@ -134,11 +134,11 @@ func (f *File) leaveOptimizer(former Optimizer) {
 	o := &f.Optimizer
 	if former.muon() != o.muon() { // Muon's settings have other scales, so defaults replace them
 		scaled := []string{"optimizer.lr", "optimizer.momentum", "optimizer.nesterov", "optimizer.weight_decay", "optimizer.clip_norm"}
-		f.origin = f.origin.without(slices.DeleteFunc(scaled, f.Overridden)...)
-		if !f.Overridden("optimizer.weight_decay") {
-			o.WeightDecay = 0
+		scaled = slices.DeleteFunc(scaled, f.Overridden)
+		f.origin = f.origin.without(scaled...)
+		for _, path := range scaled {
+			lookup(path).copy(f, &defaultFile)
 		}
-		o.Nesterov = o.Nesterov && f.Overridden("optimizer.nesterov")
 	}
 	for _, s := range o.ownSettings() {
 		if o.kind().lacks(s.key) && !former.kind().lacks(s.key) && !f.Overridden("optimizer."+s.key) {

@@ -65,12 +65,12 @@ func (f File) hasChoiceOf(from Origin) bool {
 // origins records where the values of a File come from. Copies of a File share it, so clone it
 // before a change.
 type origins struct {
-	filename        string
-	read            *File             // the file before overrides and defaults
-	withoutDefaults *File             // the file after overrides, but before defaults
-	at              map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
-	overridden      map[string]bool   // paths of keys that an override set
-	chosen          map[string]choice // paths of keys that the resolver set
+	filename   string
+	read       *File             // the file before overrides and defaults
+	typed      *File             // the file after overrides, but before defaults
+	at         map[string]string // path of a typed key → "lenet.yaml:2:8" or the override
+	overridden map[string]bool   // paths of keys that an override set
+	chosen     map[string]choice // paths of keys that the resolver set
 
 	record  bool // the file is a run's record
 	trial   bool // it is a trial of a new sweep
@@ -164,10 +164,16 @@ func (f File) Gives(key string) bool {
 	return false
 }
 
-// recognise decides whether a file that was just read is a record. Overrides have no part in that.
+// recognise decides whether a file that was just read is a record. Overrides have no part in that. The keys that a
+// record implies count as typed, with the values that Default has given them.
 func (f *File) recognise() {
 	if !f.Gives("record") {
 		f.origin.record = migrate.IsRecord(f.Gives)
+	}
+	if f.origin.record {
+		for _, key := range migrate.ImpliedKeys(f.Gives) {
+			f.origin.at[key] = f.origin.filename
+		}
 	}
 	f.origin.splits = f.Gives("data.dir") || f.Gives("data.window")
 	read := *f
@@ -178,5 +184,8 @@ func (f *File) recognise() {
 // file names every choice that its job made, so a default that it does not name must not change
 // which examples are read.
 func (f File) Recorded() bool { return f.isRecord() && f.origin.splits }
+
+// wasParsed is false for a File that a program has put together. Its fields cannot say which of them were left open.
+func (f File) wasParsed() bool { return f.origin != nil && f.origin.read != nil }
 
 func (f File) isRecord() bool { return f.origin != nil && f.origin.record }

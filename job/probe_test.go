@@ -24,7 +24,8 @@ func TestProbeSuitsTheSet(t *testing.T) {
 		{500, "optimizer=adamw", "[backbone], batch 32, 30 epochs, adamw 0.01, decay 0.01, 1 stages"},
 		{500, "model.freeze=none", "[], batch 16, 17 epochs, adam 0.001, decay 0.02, 2 stages"},
 		{500, "model.freeze=..encoder.layer.9", "[..encoder.layer.9], batch 16, 17 epochs, adam 0.001, decay 0.02, 2 stages"},
-		{500, "stages=[{}]", "[], batch 16, 2 epochs, adamw 0.001, decay 0.01, 1 stages"},
+		{500, "stages=[{}]", "[backbone], batch 32, 30 epochs, adam 0.01, decay 0.02, 1 stages"},
+		{500, "stages=[{}] model.freeze=none", "[], batch 16, 2 epochs, adamw 0.001, decay 0.01, 1 stages"},
 	} {
 		f, d := probed(t, c.train, c.overrides)
 		o := f.Optimizer

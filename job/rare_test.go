@@ -85,7 +85,7 @@ func TestRemediesAdaptTheDefaults(t *testing.T) {
 		"class_weights: balanced\nbatch: 16": {16, Augment{}},
 		"sampling: balanced":                 {8, Augment{Shift: 4}},
 		"sampling: balanced\naugment: {flip: true}": {8, Augment{Flip: true, Shift: 4}},
-		"sampling: balanced\noptimizer: {lr: 0.1}":  {256, Augment{}},
+		"sampling: balanced\noptimizer: {lr: 0.1}":  {8, Augment{Shift: 4}},
 	} {
 		f, err := resolved(lines, tagged)
 		if err == nil {

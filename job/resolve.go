@@ -37,18 +37,14 @@ type rule struct {
 	// choose sets defaults with the function choose or with draft.claim. It calls draft.adjusted for a key that it
 	// rewrites whatever its origin is.
 	choose func(*draft)
-	// restarts says that the rule chooses what users usually type. The job then gets its initial defaults
-	// again, so that it becomes the same job as if they had typed it.
-	restarts bool
 }
 
 // A draft is a job while the rules complete it. Only a draft can set a default, so only the rules can.
 type draft struct {
 	File
-	facts    Facts
-	data     Data           // of the facts, or the zero value
-	method   trainingMethod // see chooseMethod
-	justRead bool           // the file gets its initial defaults
+	facts  Facts
+	data   Data           // of the facts, or the zero value
+	method trainingMethod // see chooseMethod
 
 	rule           string                 // the name of the rule that is being applied
 	notices        map[string]notice.List // by the name of the rule
@@ -85,9 +81,6 @@ func (f *draft) followRules() {
 		}
 		if f.needs != 0 {
 			break
-		}
-		if r.restarts {
-			f.File = f.withInitialDefaults()
 		}
 	}
 	f.remember()
@@ -132,9 +125,10 @@ func (f *draft) claim(from Origin, keys ...string) bool {
 	return true
 }
 
-// choose sets the field of a key, unless its value takes precedence.
+// choose sets the field of a key, unless its value takes precedence, or a program has set it after Parse.
 func choose[T any](f *draft, from Origin, key string, field *T, value T) {
-	if f.claim(from, key) {
+	setByProgram := f.wasParsed() && !subject(key) && f.chosen(key) == "" && lookup(key).used(&f.File)
+	if !setByProgram && f.claim(from, key) {
 		*field = value
 	}
 }
@@ -201,10 +195,29 @@ func (f *draft) trace() jobfacts.Trace {
 	return t
 }
 
-// withInitialDefaults resolves a file that has just been read, for a data set that is still unknown.
-func (f File) withInitialDefaults() File {
-	initial := f.draft(Facts{Data: &Data{}})
-	initial.justRead, initial.change().withoutDefaults = true, &f
-	initial.followRules() // only the facts about weights and plans can cause errors
-	return initial.File
+// withoutFacts applies the rules that need no facts to a file that has just been read. They name the job's model
+// and its weights, which its callers must know before they can gather any fact.
+func (f File) withoutFacts() File {
+	d := f.draft(Facts{})
+	d.change().typed = &f
+	d.followRules() // only facts can cause errors
+	return d.File
+}
+
+// preview returns a parsed job whose data set is still unknown with the defaults of training for the set d, whose
+// images may be mirrored. It returns any other job as it is. A preview serves to check a job early and to print it, and
+// never becomes the job.
+func (f File) preview(d Data) File {
+	if f.awaitsData() {
+		f.origin = f.origin.clone()
+		f.origin.learned.Symmetric = d.Train > 0
+		f, _, _ = Resolve(f, Facts{Data: &d}) // only the facts about weights and plans can cause errors
+	}
+	return f
+}
+
+// awaitsData reports whether the job lacks defaults, because it has not been resolved for a data set.
+func (f File) awaitsData() bool {
+	isComplete := f.isRecord() && len(f.origin.overridden) == 0
+	return f.wasParsed() && f.Facts().Data == nil && !isComplete
 }

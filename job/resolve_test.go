@@ -39,7 +39,7 @@ func TestOrigins(t *testing.T) {
 	for _, c := range []struct{ overrides, want string }{
 		{"", "model.name=resnet20:typed name=resnet20:model batch=32:data optimizer.momentum=0.9:model seed=1:default"},
 		{"model=lenet-relu", "input.normalize=range:model input.low=-2:model"},
-		{"optimizer.lr=0.2", "optimizer.lr=0.2:typed optimizer.momentum=0:default batch=256:default"},
+		{"optimizer.lr=0.2", "optimizer.lr=0.2:typed optimizer.momentum=0.9:model batch=32:data"},
 		{"optimizer=adam", "optimizer.type=adam:typed optimizer.lr=0.001:default schedule.type=cosine:model"},
 		{"model=resnet18 model.pretrained=true", "schedule.type=linear:weights optimizer.type=adamw:weights epochs=4:data"},
 		{"schedule.warmup_epochs=1", "schedule.type=cosine:model"},
@@ -84,7 +84,7 @@ func TestSideEffects(t *testing.T) {
 		{"epochs: 9", "seed=2", ""},
 		{"", "batch=32", ""},
 		{"seed: 2", "batch=128", "because the job sets batch, other defaults change: micro_batches (2 → 8), optimizer.lr (0.071 → 0.14); to keep an old value, add --set KEY=VALUE"},
-		{"batch: 32", "optimizer.lr=0.071", "because the job sets optimizer.lr, other defaults change: input.normalize (dataset → auto), micro_batches (2 → 8), optimizer.momentum (0.9 → 0), optimizer.clip_norm (2 → 0), schedule.type (cosine → constant); to keep an old value, add --set KEY=VALUE"},
+		{"batch: 32", "optimizer.lr=0.5", ""},
 		{"schedule: {warmup_epochs: 1}", "schedule=linear", "overrides also change the job file's schedule.warmup_epochs (1 → 0)"},
 		{"local_steps: 2\nouter: {lr: 0.5}", "local_steps=1", "overrides also change the job file's outer.lr (0.5 → none)"},
 		{"optimizer: {momentum: 0.5}", "optimizer={clip_norm: 1}", ""},

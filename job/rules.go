@@ -8,17 +8,18 @@ import (
 // replace one, unless that has an origin of a higher precedence. No default replaces a typed key, but a few rules
 // fit one to a fact: they make a path absolute, for example, or spell a class as the data set does.
 //
-// A rule applies only if its facts are known. Parse knows none, and resolves the job for an empty data set.
-// The values that it chooses stay until a rule replaces them, when the job is resolved with its facts.
+// A rule applies only if its facts are known. Parse knows none, so a parsed job has no default of training yet.
+// A typed key turns no rule off: it replaces one value, from which the rules may compute others.
 var rules = []rule{
 	// The model auto becomes an ordinary one: rules_auto.go.
 	{name: "model_of_weights", reason: "the job's own weights decide its network", applies: hasAutoAndWeights, choose: (*draft).leaveModelToWeights},
-	{name: "chosen_model", reason: "this network has won the comparison on the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice, restarts: true},
+	{name: "chosen_model", reason: "this network has won the comparison on the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice},
 
 	// Defaults that need no facts: rules_general.go.
 	{name: "example_job", reason: "a job without a job file trains a small network on the built-in digits", applies: hasNoFile, choose: (*draft).chooseExample},
 	{name: "pinned_weights", reason: "model.pretrained stands for the pinned weights of the model", applies: asksForPretrained, choose: (*draft).choosePinnedWeights},
-	{name: "general_defaults", reason: "no other rule has a better value", applies: wasJustRead, choose: (*draft).chooseGeneralDefaults},
+	{name: "adamw_decay", reason: "AdamW has this weight decay in PyTorch", applies: namesAdamW, choose: (*draft).chooseAdamWDecay},
+	{name: "effort_input", reason: "the images are read for the network of this effort", applies: awaitsFastNetwork, choose: (*draft).chooseNetwork},
 
 	// The network and its input follow the weights and the teacher: rules_weights.go.
 	{name: "found_weights", reason: "the weights were found there", applies: hasFoundWeights, choose: (*draft).recordWeights},

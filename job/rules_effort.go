@@ -75,6 +75,12 @@ func (f File) choosesNetwork() bool {
 	return f.hasEffort() && unnamed && f.Weights.From == "" && !f.Pretrained
 }
 
+// awaitsFastNetwork reports whether the job needs the input size and a sketch of the effort's network, because its
+// images have yet to be read.
+func awaitsFastNetwork(f *draft) bool {
+	return f.choosesNetwork() && f.chosen("model.name") != OriginEffort && f.Weights.Loaded == Loaded{}
+}
+
 // getsFastNetwork is false for the job of a fold, which keeps the network that was whitened.
 func getsFastNetwork(f *draft) bool {
 	return f.method == effortFromScratch && f.choosesNetwork() && f.Weights.Loaded == Loaded{}
@@ -209,7 +215,6 @@ func (f *draft) preferMuon() {
 	isResNet := m.Pretrained != zoo.Pin{} && !m.Probe && !f.scaled()
 	if f.hasEffort() && f.published() && isResNet && f.claim(OriginEffort, "optimizer.type") {
 		f.Optimizer.Type = OptimizerMuon
-		choose(f, OriginEffort, "optimizer.weight_decay", &f.Optimizer.WeightDecay, 0)
 		for _, key := range []string{"optimizer.beta1", "optimizer.beta2"} { // their defaults follow the type
 			f.claim(OriginEffort, key)
 		}

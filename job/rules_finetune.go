@@ -73,10 +73,8 @@ func (f *draft) chooseTransfer() {
 	}
 	choose(f, OriginData, "batch", &f.Batch, batch)
 	f.chooseMicroBatches(OriginWeights, 4)
-	choose(f, OriginModel, "model.init", &f.Init, InitAuto)
 	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	choose(f, OriginWeights, "checkpoint.keep", &f.Checkpoint.Keep, 1)
-	f.chooseNormalize(plain)
 }
 
 func (f *draft) chooseTransferAugment() {
@@ -125,13 +123,13 @@ func (f *draft) chooseEpochs(d Data, wanted int, headOnly bool) (head float64) {
 	case headOnly:
 		epochs = wanted
 	case f.Gives("stages"):
-		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + f.lengthened(tuningEpochs)
+		epochs = int(math.Ceil(epochsBeforeLast(f.Stages))) + longer*f.tuningEpochs()
 	}
 	choose(f, OriginData, "epochs", &f.Epochs, epochs)
 	switch {
 	case headOnly:
 		head = float64(f.Epochs)
-	case !f.Gives("epochs"):
+	case f.Epochs == epochs, f.chosen("epochs") == OriginPlan:
 	case f.Epochs < 3:
 		head = float64(f.Epochs) / 5
 	default:
@@ -167,7 +165,8 @@ func (f *draft) chooseStages(d Data, head, perEpoch float64, headOnly bool) {
 	calmer, _ := tuningFactors(d)
 	ofHead *= calmer
 	rate *= ofHead
-	if f.Gives("stages") { // they may give the backbone the whole rate
+	slowsBackbone := slices.ContainsFunc(f.Stages, func(s Stage) bool { return s.BackboneLRFactor != [2]float32{} })
+	if f.Gives("stages") && !slowsBackbone { // the backbone gets the whole rate
 		rate = adamLR
 	}
 	first, rate = first*f.Optimizer.rateFactor(), rate*f.Optimizer.rateFactor()
@@ -196,7 +195,7 @@ func (f *draft) headThen(tuning Stage, d Data, head, first, rate float64, headOn
 	if headOnly {
 		rate, stages = first, []Stage{probe}
 	}
-	if f.tuned() {
+	if f.wasParsed() {
 		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate))
 	}
 	if !headOnly && (d.Train == 0 || f.Recipe(d).trainingSteps() > 1) {

@@ -8,9 +8,7 @@ import (
 
 // This file has the rules that are the same for all methods of training.
 
-func wasJustRead(f *draft) bool { return f.justRead }
-
-func hasNoFile(f *draft) bool { return f.justRead && f.origin.example }
+func hasNoFile(f *draft) bool { return f.origin != nil && f.origin.example }
 
 // chooseExample marks the model and the data set of ParseOverrides as defaults, so that weights may replace the model.
 func (f *draft) chooseExample() {
@@ -19,9 +17,7 @@ func (f *draft) chooseExample() {
 	}
 }
 
-func asksForPretrained(f *draft) bool {
-	return f.Pretrained && !f.awaitsChoice() && (f.justRead || f.facts.FindsWeights)
-}
+func asksForPretrained(f *draft) bool { return f.Pretrained && !f.awaitsChoice() }
 
 // choosePinnedWeights replaces Pretrained by the address of the model's pinned weights. An override of
 // model.pretrained or model.weights replaces the other key of the file. If Pretrained stays, Check says why.
@@ -44,13 +40,12 @@ func (f File) withPinnedWeights() File {
 	return f
 }
 
-// chooseGeneralDefaults applies once to a file that was read. It also records that the file has no learning
-// rate of its own, which File.tuned reports.
-func (f *draft) chooseGeneralDefaults() {
-	f.claim(OriginDefault, "optimizer.lr")
-	if f.Optimizer.canonical().Type == OptimizerAdamW {
-		choose(f, OriginDefault, "optimizer.weight_decay", &f.Optimizer.WeightDecay, adamWDecay)
-	}
+func namesAdamW(f *draft) bool {
+	return f.wasParsed() && f.Optimizer.canonical().Type == OptimizerAdamW
+}
+
+func (f *draft) chooseAdamWDecay() {
+	choose(f, OriginDefault, "optimizer.weight_decay", &f.Optimizer.WeightDecay, adamWDecay)
 }
 
 // chooseMetric names the leading metric in the file, so that its readers need no data set.
@@ -65,9 +60,8 @@ func (f *draft) chooseMetric() {
 	}
 }
 
-// chooseThresholds leaves the record of a run alone, because its thresholds may have decided an early stop.
 func (f *draft) chooseThresholds() {
-	if f.data.Val > 0 && f.data.Kind().Has(target.Thresholds) && f.Thresholds == "" && !f.isRecord() {
+	if f.data.Val > 0 && f.data.Kind().Has(target.Thresholds) && f.Thresholds == "" {
 		choose(f, OriginData, "thresholds", &f.Thresholds, ThresholdsSignificant)
 	}
 }

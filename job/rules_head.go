@@ -74,7 +74,7 @@ func (f *draft) fitModule() {
 	}
 	if f.quickenStatistics() {
 		f.tell(notice.Detailf("statistics_momentum", "batch normalisation gets the momentum 0.1, because with the module's its running statistics would lag far behind").
-			Advise("a job with its own optimizer and lr keeps the module's"))
+			Advise("a job with a PyTorch optimizer object keeps the module's"))
 	}
 }
 
@@ -82,7 +82,7 @@ func (f *draft) fitModule() {
 // default momentum, and reports whether that has changed any. Smaller ones are meant for ImageNet's
 // 100,000 steps: after a few hundred, an evaluation would still see much of the initial statistics.
 func (f *draft) quickenStatistics() bool {
-	if f.module() == nil || !f.Weights.Partial || f.hasOwnOptimizer() {
+	if f.module() == nil || !f.Weights.Partial || f.fromScript() {
 		return false
 	}
 	network, err := networkOf(f.Layers)

@@ -61,7 +61,7 @@ func (f *draft) spellClasses() {
 	}
 }
 
-func measuresModule(f *draft) bool { return f.module() != nil && !f.hasOwnOptimizer() }
+func measuresModule(f *draft) bool { return f.module() != nil && !f.fromScript() }
 
 func (f *draft) takeMeasures() {
 	if m := f.facts.Measures; m != nil {

@@ -9,9 +9,7 @@ func needsLowRankOptimizer(f *draft) bool {
 	if f.LowRank == 0 || startsFromWeights || f.awaitsChoice() {
 		return false
 	}
-	o := f.Optimizer
-	hasSGDSetting := f.Gives("optimizer.momentum") || o.Nesterov || o.Dampening != 0
-	return o.Type == "" && f.tuned() && !hasSGDSetting
+	return f.wasParsed() && hasData(f) && f.Optimizer.Type == "" && f.Optimizer.Dampening == 0 // only SGD has a dampening
 }
 
 // chooseLowRankOptimizer chooses Muon, whose default rates suit every network that trains from scratch.

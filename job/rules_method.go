@@ -8,7 +8,7 @@ import (
 type trainingMethod int
 
 const (
-	ownSettings       trainingMethod = iota // none of those rules applies, because the job has its own learning rate, or no network yet
+	noDefaults        trainingMethod = iota // none of those rules applies, because the job has no network yet, or a program has set all its fields
 	modelDefaults                           // from random weights, with the tuned settings of the model
 	effortFromScratch                       // from random weights, with the settings of an effort
 	muonFromScratch                         // from random weights with Muon, but without an effort
@@ -24,37 +24,46 @@ func trainsBy(methods ...trainingMethod) func(*draft) bool {
 
 // chooseMethod decides on the method once, because its rules change the keys on which the decision depends.
 func (f *draft) chooseMethod() {
-	// Weights that leave main layers random need the defaults of training from scratch. Published
-	// ones keep those of fine-tuning despite a learning rate, but only in a new job.
-	published := f.published() && !f.Recorded() && !f.Gives("model.loaded")
-	transfer := f.Weights.From != "" && !f.Weights.Partial
+	transfer := f.Weights.From != "" && !f.Weights.Partial // main layers that stay random must train from scratch
+	hasMuon := f.origin != nil && f.Optimizer.muon()
 	switch {
 	case f.awaitsChoice():
-		f.method = ownSettings
+		f.method = noDefaults
 	case f.hasEffort() && !transfer:
 		f.method = effortFromScratch
-	case f.hasMuonDefaults() && !transfer:
+	case hasMuon && !transfer:
 		f.method = muonFromScratch
-	case f.hasEffort(), f.hasMuonDefaults():
+	case f.hasEffort(), hasMuon:
 		f.method = f.transferMethod()
-	case f.module() != nil && (f.Weights.Partial || f.hasOwnOptimizer()):
+	case f.module() != nil && (f.Weights.Partial || f.fromScript()):
 		f.method = moduleDefaults
-	case f.module() != nil, transfer && (f.tuned() || published):
+	case f.module() != nil, transfer && (f.wasParsed() || f.published()):
 		f.method = f.transferMethod()
-	case f.tuned():
+	case f.wasParsed():
 		f.method = modelDefaults
 	default:
-		f.method = ownSettings
+		f.method = noDefaults
 	}
 }
 
+// transferMethod chooses a linear probe for the networks that are meant for one. The probe's weight decay would wipe
+// out a backbone, so a job whose own stages train the backbone with weight decay gets the usual fine-tuning.
 func (f File) transferMethod() trainingMethod {
-	if m, _ := family(f.Model); m.Probe && !f.Gives("stages") {
-		return linearProbe
+	if m, _ := family(f.Model); !m.Probe {
+		return fineTuning
 	}
-	return fineTuning
+	unfrozen := f.Effort > 1 || f.stagesTrainBackbone()
+	if f.Gives("model.freeze") {
+		unfrozen = !f.headOnly()
+	}
+	sparesBackbone := slices.ContainsFunc(f.Stages, func(s Stage) bool { return s.NoBackboneDecay })
+	if f.Gives("stages") && unfrozen && !sparesBackbone {
+		return fineTuning
+	}
+	return linearProbe
 }
 
-// tuned reports whether Parse found no learning rate. Tuned defaults only work together, so a job
-// with its own learning rate gets none of them. Nor does a File that a program has put together.
-func (f File) tuned() bool { return f.chosen("optimizer.lr") != "" }
+// stagesTrainBackbone reports whether the job's stages have settings for a backbone that trains in some of them.
+func (f File) stagesTrainBackbone() bool {
+	return slices.ContainsFunc(f.Stages, func(s Stage) bool { return len(s.Freeze) > 0 || s.BackboneLRFactor != [2]float32{} })
+}

@@ -37,16 +37,11 @@ func (f File) module() *module {
 	return f.origin.module
 }
 
-// fromScript reports whether the job stands for the training loop of a PyTorch script.
+// fromScript reports whether the job stands for the training loop of a PyTorch script. Its keys then describe the
+// script's optimizer and scheduler, and a setting that they lack is off, as in PyTorch.
 func (f File) fromScript() bool { return f.module() != nil && f.module().Script }
 
-// hasOwnOptimizer reports whether the job says all that a PyTorch script says to its optimizer.
-func (f File) hasOwnOptimizer() bool {
-	return f.Gives("optimizer.lr") && (f.Gives("optimizer.type") || f.Gives("optimizer.momentum"))
-}
-
-// chooseModuleTraining chooses the defaults of a converted network. They replace those of fine-tuning, which
-// Parse has chosen for any weights.
+// chooseModuleTraining chooses the defaults of a converted network.
 func (f *draft) chooseModuleTraining() {
 	d, examples := f.data, 4
 	if network, _ := networkOf(f.Layers); hasBatchNorm(network) { // Check reports the error
@@ -58,7 +53,7 @@ func (f *draft) chooseModuleTraining() {
 	batch := max(min(batchFor(d), 2*freshBatch), 2*normalisedMicroBatch, f.MicroBatches, f.weightedBatch(d))
 	choose(f, OriginData, "batch", &f.Batch, batch)
 	f.chooseMicroBatches(OriginWeights, examples)
-	if !f.hasOwnOptimizer() {
+	if !f.fromScript() {
 		f.chooseFresh(d)
 		return
 	}
@@ -78,7 +73,6 @@ func freshEpochs(steps int) int {
 func (f *draft) chooseFresh(d Data) {
 	perEpoch := max(1, f.Recipe(d).Sequence().BatchesPerEpoch())
 	choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(perEpoch))
-	choose(f, OriginWeights, "stages", &f.Stages, nil)
 	choose(f, OriginWeights, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	if f.Schedule.WarmupEpochs == 0 && len(f.Stages) == 0 {
 		choose(f, OriginWeights, "schedule.warmup_steps", &f.Schedule.WarmupSteps, min(f.Epochs*perEpoch/5, freshSteps))
@@ -88,9 +82,7 @@ func (f *draft) chooseFresh(d Data) {
 	if f.Optimizer.adam() {
 		rate = min(freshRate, outputStep/float64(cmp.Or(f.module().FanIn, 1)))
 	}
-	if f.tuned() {
-		choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate*math.Sqrt(float64(f.Batch)/freshBatch)))
-	}
+	choose(f, OriginWeights, "optimizer.lr", &f.Optimizer.LR, twoDigits(rate*math.Sqrt(float64(f.Batch)/freshBatch)))
 }
 
 // scales returns the zero value if the network is enough like a ResNet for its rates.

@@ -33,11 +33,6 @@ func (f File) learned() jobfacts.Facts {
 	return f.origin.learned
 }
 
-// hasMuonDefaults reports whether the job gets Muon's defaults. A learning rate does not turn them off.
-func (f File) hasMuonDefaults() bool {
-	return f.origin != nil && f.Optimizer.muon() && (f.tuned() || !f.isRecord())
-}
-
 // muonBatchFor returns the batch for some epochs. The batch and the number of steps grow alike.
 func (f File) muonBatchFor(d Data, epochs int) int {
 	seen, batch := float64(epochs)*float64(d.Train), 2*smallestBatch
@@ -57,7 +52,7 @@ func (f *draft) chooseRates() {
 	switch d := f.data; {
 	case f.hasEffort():
 		f.chooseRatesFor(OriginEffort, d, f.levelEpochs(d))
-	case f.module() != nil: // Parse has chosen the defaults of fine-tuning, which only this origin replaces
+	case f.module() != nil:
 		choose(f, OriginData, "epochs", &f.Epochs, freshEpochs(d.Train/freshBatch))
 		f.chooseRatesFor(OriginWeights, d, f.Epochs)
 	default:
@@ -78,7 +73,6 @@ func (f *draft) chooseRatesFor(from Origin, d Data, epochs int) {
 	steps := float64(epochs) * float64(max(1, ceilDiv(d.Train, batch)))
 	f.chooseUpdate(from, batch, float64(epochs), steps)
 
-	choose(f, from, "stages", &f.Stages, nil)
 	choose(f, from, "schedule.type", &f.Schedule.Type, ScheduleLinear)
 	warmup := steps / 10
 	if f.learned().Normalised {
@@ -109,7 +103,7 @@ func (f *draft) chooseMuonBatch(from Origin, batch int) {
 		parts = MicroBatchesOf(f.Batch, muonMicroBatch)
 	}
 	choose(f, from, "micro_batches", &f.MicroBatches, max(parts, min(f.Wire.Unit, defaultMicroBatches)))
-	if !f.LastBatch.Drop && !f.isRecord() { // a step on a few examples would be as large as any other
+	if !f.LastBatch.Drop { // a step on a few examples would be as large as any other
 		choose(f, from, "share_last", &f.LastBatch.Share, true)
 	}
 }

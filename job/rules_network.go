@@ -28,10 +28,9 @@ func (f *draft) dropHeadStage() {
 	}
 }
 
-// shareLastBatch changes only new jobs: not a file that gives share_last, that continues a run, that is a
-// run's record or that was not parsed.
+// shareLastBatch leaves a job alone that continues a run, or that was not parsed.
 func (f *draft) shareLastBatch() {
-	if f.origin == nil || f.origin.record || f.Schedule.Start != (Start{}) {
+	if f.origin == nil || f.Schedule.Start != (Start{}) {
 		return
 	}
 	if r := f.Recipe(f.data); r.Sequence().lastIsTiny() && r.measures(f.facts.Network.Layout) {

@@ -36,8 +36,10 @@ func (f *draft) freezeBackbone() {
 	if f.Effort > 1 {
 		frozen = zoo.DINOv2FreezeAllButLastTwoBlocks
 	}
-	choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{frozen})
-	if f.origin != nil && !f.origin.record { // the pass through the backbone takes nearly all of the time
+	if f.Effort > 1 || !f.stagesTrainBackbone() {
+		choose(f, OriginWeights, "model.freeze", &f.Weights.Freeze, []string{frozen})
+	}
+	if f.origin != nil { // the pass through the backbone takes nearly all of the time
 		choose(f, OriginWeights, "precision", &f.Precision, PrecisionInt16)
 	}
 }

@@ -18,7 +18,7 @@ func (f *draft) chooseModelDefaults() {
 		f.chooseMicroBatches(OriginModel, s.MicroBatch)
 	}
 	from, lr := OriginModel, s.Rate(max(1, f.Batch))
-	if o.adam() {
+	if o.adaptive() {
 		from, lr, s.Momentum, s.ClipNorm = OriginDefault, adamLR, 0, 0
 	}
 	choose(f, from, "optimizer.lr", &o.LR, lr)
@@ -36,11 +36,15 @@ func (f *draft) chooseMicroBatches(from Origin, examples int) {
 
 // chooseNormalize chooses the normalisation of s, or leaves it to the job's weights.
 func (f *draft) chooseNormalize(s Defaults) {
+	in := &f.Input
 	if f.Weights.From != "" {
-		s = plain
+		return
 	}
-	if !f.Gives("input.low") && !f.Gives("input.high") && f.claim(OriginModel, "input.normalize") {
-		f.Input.Normalize, f.Input.Low, f.Input.High = s.Normalize, s.Low, s.High
+	choose(f, OriginModel, "input.normalize", &in.Normalize, s.Normalize)
+	hasOwnRange := f.Gives("input.normalize") && (f.Gives("input.low") || f.Gives("input.high"))
+	if in.Normalize == s.Normalize && !hasOwnRange { // the missing end of a typed range is 0
+		choose(f, OriginModel, "input.low", &in.Low, s.Low)
+		choose(f, OriginModel, "input.high", &in.High, s.High)
 	}
 }
 

@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -48,9 +47,12 @@ func (f File) bundles(was *File, u Update) (all []bundle) {
 		all = append(all, bundle{keys: []*key{k}, decided: own(k) || f.statesAugmentation() || f.hasEffort() || u.Scripted})
 	}
 
+	// A key that repeats the run's value keeps the run's other settings too.
+	differs := func(k *key) bool { return own(k) && k.written(&f) != k.written(was) }
+
 	// One way of balancing replaces another, since two would overcorrect.
-	ownBalance := slices.ContainsFunc(append(of("class_weights", "sampling", "class_shares"), keysUnder("criterion.")...), own)
-	all = append(all, bundle{keys: of("class_weights"), decided: ownBalance})
+	ownBalance := slices.ContainsFunc(append(of("class_weights", "sampling", "class_shares"), keysUnder("criterion.")...), differs)
+	all = append(all, bundle{keys: of("class_weights"), decided: ownBalance || own(lookup("class_weights"))})
 	all = append(all, bundle{keys: of("focal_gamma"), decided: ownBalance || own(lookup("focal_gamma"))})
 	if samplesClasses(was.Sampling) {
 		all = append(all, bundle{keys: of("sampling", "class_shares"), decided: ownBalance, byIndex: len(was.ClassShares) > 0})
@@ -61,7 +63,7 @@ func (f File) bundles(was *File, u Update) (all []bundle) {
 
 	frozen := of("model.freeze", "model.update_statistics")
 	m, _ := family(f.Model)
-	return append(all, bundle{keys: frozen, decided: slices.ContainsFunc(frozen, own) || m.Probe && f.hasEffort(), evenOff: m.Probe},
+	return append(all, bundle{keys: frozen, decided: slices.ContainsFunc(frozen, differs) || m.Probe && f.hasEffort(), evenOff: m.Probe},
 		bundle{keys: of("positive"), decided: own(lookup("positive"))})
 }
 
@@ -120,10 +122,7 @@ func (f *draft) take(from Origin, k *key, other *File) {
 	if k.isIn("augment") { // so that no default adds to the run's augmentation
 		f.claim(from, "augment")
 	}
-	values := k.fields(other)
-	for i, field := range k.fields(&f.File) {
-		reflect.ValueOf(field).Elem().Set(reflect.ValueOf(values[i]).Elem())
-	}
+	k.copy(&f.File, other)
 }
 
 // setting describes the value of a key in a few words.

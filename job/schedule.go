@@ -152,16 +152,6 @@ func (s Schedule) drops(epoch int) (k int) {
 	return k
 }
 
-// expectedSchedule returns Schedule, with a type that has a final rate if the data set or the
-// weights may still choose one. The recipe's check then decides.
-func (f File) expectedSchedule() Schedule {
-	m, _ := family(f.Model)
-	if open := f.Weights.From != "" || f.tuned() && m.HardData.Schedule != ""; open && f.Schedule.FinalLR != 0 && !f.Gives("schedule.type") {
-		f.Schedule.Type = ScheduleCosine
-	}
-	return f.Schedule
-}
-
 // checkSchedule checks a schedule's keys against each other and against the
 // job. It returns the key that is wrong. The recipe checks the length of a
 // warm-up in steps, because it knows the number of examples.

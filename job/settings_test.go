@@ -31,7 +31,7 @@ func TestSettingsAreThoseOfTheParser(t *testing.T) {
 			map[string]string{"model.layers": "{type: flatten}, {type: linear, out: 10}", "schedule.milestones": "[1, 2]"},
 		},
 	} {
-		f := parsedWith(t, "", c.overrides...)
+		f := forData(parsedWith(t, "", c.overrides...), Data{})
 		all := SettingsIn(f.YAML())
 		for i, s := range Settings() {
 			want, known := c.implied[s.Key]

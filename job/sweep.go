@@ -112,7 +112,7 @@ func (s *search) expand(base File) (Sweep, error) {
 		if sweep.Name = cmp.Or(sweep.Name, f.Name); sweep.Name != f.Name {
 			sweep.Name = "sweep"
 		}
-		epochs = max(epochs, f.Epochs)
+		epochs = max(epochs, f.preview(Data{}).Epochs)
 	}
 	if s.method == methodHalving {
 		sweep.Rungs, err = s.rungs(len(points), epochs)
@@ -154,7 +154,7 @@ func (s *search) trial(base File, point []ast.Node) (File, error) {
 	f.origin.filename = base.origin.filename
 	f.leaveOptimizer(base.Optimizer)
 	f.leaveCurves(base.Schedule)
-	f = f.withInitialDefaults()
+	f = f.withoutFacts()
 	return f, cmp.Or(f.CheckTrial(), f.Check())
 }
 

@@ -86,8 +86,10 @@ func (k *key) isWritten(f *File) bool {
 
 // YAML writes the resolved file: every key that applies, in a fixed order.
 // Equal files give equal bytes, and Parse reads them back as f. A key that older
-// releases lack is written only if the job uses it, so that they can read the file.
+// releases lack is written only if the job uses it, so that they can read the file. A job
+// whose data set is still unknown is written with the defaults for an empty one.
 func (f File) YAML() []byte {
+	f = f.preview(Data{})
 	all := slices.DeleteFunc(slices.Clone(writeOrder()), func(k *key) bool { return !k.isWritten(&f) })
 	var w writer
 	for _, k := range all {

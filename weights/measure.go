@@ -62,8 +62,8 @@ func (l *loader) measure() (m jobfacts.ModuleMeasures, err error) {
 	features := make([]float32, measuredImages*inference.FeatureLen())
 	run := inference.NewRun(pool)
 	run.Features(sample.images, features)
-	if l.source.Converted != nil && !l.File.Gives("optimizer.lr") && l.misleads(run, sample) {
-		l.renewHead("the module's own do far worse than guessing; a job with its own learning rate keeps them")
+	if l.source.Converted != nil && l.misleads(run, sample) {
+		l.renewHead("the module's own do far worse than guessing")
 	}
 	m.Features = math.Sqrt(kernels.SumOfSquares(features) / measuredImages)
 	size, err := l.gradientSize(pool, params, sample.images, m.Features)

@@ -76,12 +76,14 @@ func (j DigitsJob) file() ([]byte, error) {
 		return nil, err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "name: scaling\nmodel: %s\ndata: {name: scaling, dir: .}\n", j.Model)
+	fmt.Fprintf(&b, "name: scaling\nmodel: {name: %s, init: auto}\ndata: {name: scaling, dir: .}\n", j.Model)
+	resize := "0"
 	if in := model.Input; in.H != 28 || in.W != 28 {
-		fmt.Fprintf(&b, "input: {resize: %dx%d}\n", in.H, in.W)
+		resize = fmt.Sprintf("%dx%d", in.H, in.W)
 	}
+	fmt.Fprintf(&b, "input: {resize: %s, normalize: auto}\n", resize)
 	fmt.Fprintf(&b, "epochs: 10000\nbatch: %d\nmicro_batches: %d\nseed: %d\n", j.Batch, j.MicroBatches, seed)
-	fmt.Fprintf(&b, "optimizer: {lr: 0.001}\nworkers: {min: %[1]d, max: %[1]d}\n", j.Workers)
+	fmt.Fprintf(&b, "optimizer: {lr: 0.001, momentum: 0, clip_norm: 0}\nschedule: constant\nworkers: {min: %[1]d, max: %[1]d}\n", j.Workers)
 	if j.Wire != "" {
 		fmt.Fprintf(&b, "wire: {format: %s, unit: %d}\n", j.Wire, j.WireUnit)
 	}

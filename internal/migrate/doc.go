@@ -6,6 +6,7 @@
 //
 //	migration         releases  what they stored
 //	IsRecord          1 to 3    a run's job.yaml without the key record
+//	ImpliedKeys       all       a run's job.yaml or a cluster's job file without the keys of settings that are off
 //	DataRules         1 to 8    a run's job.yaml without the key data.rules
 //	Export            2         an exported model with an incomplete model card
 //	Ending            1 and 2   a job's last event as a sentence only

@@ -19,3 +19,15 @@ var alwaysWritten = strings.Fields(`name model data epochs batch micro_batches s
 func IsRecord(hasKey func(path string) bool) bool {
 	return !slices.ContainsFunc(alwaysWritten, func(key string) bool { return !hasKey(key) })
 }
+
+// leftOutIfOff has the keys to which a new job may get a default, and that a record leaves out if its job did not
+// use them. Every release writes records like that, so that the release before it can read them.
+var leftOutIfOff = strings.Fields(`model.init model.freeze input.normalize
+	augment.flip augment.shift augment.resized_crop share_last precision thresholds stages
+	optimizer.type optimizer.momentum optimizer.nesterov optimizer.batchnorm_momentum optimizer.bias.lr_factor`)
+
+// ImpliedKeys returns the keys that a record sets by leaving them out. Each has its value in job.Default: SGD without
+// momentum, the model's own initialisation and normalisation, and no stages, frozen layers or augmentation.
+func ImpliedKeys(hasKey func(path string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(leftOutIfOff), hasKey)
+}

@@ -198,8 +198,7 @@ func (c *cache) checkConfig(f *job.File, g *initialWeights) (describesJob bool, 
 		}
 		return false, nil
 	}
-	// Weights from a file are loaded into whichever network the job names. A job that sets its own
-	// learning rate specifies every setting that determines its digest.
+	// Weights from a file are loaded into whichever network the job names.
 	loose := g.path != "" && !runs.IsFolder(g.path) && f.NamesModel()
 	complete := f.Weights.Loaded != job.Loaded{} && !f.Overridden("model.weights")
 	switch err := g.contradiction(f); {
@@ -208,9 +207,6 @@ func (c *cache) checkConfig(f *job.File, g *initialWeights) (describesJob bool, 
 	case complete:
 	case err != nil:
 		c.tell(notice.Notef("unused_config", "the config.json beside the weights describes %s, not %s: it is not used", g.config.Architecture, f.Model))
-	case loose && f.Gives("optimizer.lr"):
-		c.tell(notice.Notef("unused_config", "the config.json beside the weights is not used in a job with its own model and learning rate").
-			Advise("name the folder %s to prepare images as it says", platform.Quote(filepath.Dir(g.path))))
 	default:
 		return true, nil
 	}

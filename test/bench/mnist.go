@@ -10,7 +10,7 @@ import (
 var mnistJobs = map[string]string{
 	"default": "--model lenet-relu",
 	"tuned":   "--model lenet-relu --normalize dataset --set augment.shift=2 --batch 128 --epochs 12 --lr 0.05 --momentum 0.9 --weight-decay 5e-4 --schedule cosine --set schedule.warmup_epochs=1",
-	"lenet":   "--model lenet --normalize dataset --batch 64 --epochs 10 --lr 0.1 --momentum 0.9 --schedule cosine --set schedule.warmup_epochs=1",
+	"lenet":   "--model lenet --set model.init=auto --normalize dataset --batch 64 --epochs 10 --lr 0.1 --momentum 0.9 --clip-norm 0 --schedule cosine --set schedule.warmup_epochs=1",
 	"lenet5":  "--job examples/lenet5.yaml",
 }
 

@@ -173,7 +173,7 @@ const fewSteps = 100
 func steps(r job.Recipe) int { return r.Epochs * r.Sequence().BatchesPerEpoch() }
 
 // DefaultRate returns the change that trains a job again without the user's learning rate, or none if the
-// user has set none. That also restores the model's other defaults. f is the job as the user has typed it.
+// user has set none. f is the job as the user has typed it.
 func DefaultRate(f job.File) []Change {
 	if !f.Gives(learningRate) {
 		return nil

@@ -16,10 +16,8 @@ var jobFileIntroduction = []string{
 	"A job file is YAML. Only `model` and `data` are required. A dot in a key stands for nesting: " +
 		"write `optimizer: {lr: 0.1}` in the file, or `--set optimizer.lr=0.1` on the command line.",
 	"Each built-in model has tuned defaults for the learning rate, momentum, gradient clipping, schedule, " +
-		"initialisation, input normalisation, batch size and micro-batches. Setting `optimizer.lr` turns all of them off, " +
-		"even if you set it to its default. A job that starts from pretrained weights has fine-tuning defaults instead. " +
-		"Setting `optimizer.lr` turns those off too, unless the weights come from `model.pretrained`, or you name a repository or folder with a config.json.",
-	"Setting any `augment` key replaces the whole default augmentation. Whenever a key changes the default of another, a note says so, " +
+		"initialisation, input normalisation, batch size and micro-batches. A job that starts from pretrained weights has fine-tuning defaults instead.",
+	"A key that you set changes only itself, and the defaults that are computed from it, such as the learning rate from the batch size. A note names those, " +
 		"except for the keys that choose the model, the weights and the data. " +
 		"`coordinator train --job FILE --dry-run` prints the values that a job will use, and where each comes from.",
 }

@@ -123,6 +123,6 @@ def _peak(flags: Mapping[str, Any], groups: Groups) -> float:
 
 
 def _count_steps(flags: Mapping[str, Any], submit: bool, kind: str) -> list[int]:
-    """Asks the program. A type and a rate turn off the defaults that would choose another batch."""
+    """Asks the program. Some types of optimizers need a rate, whose value does not affect the steps."""
     plain = _flags.with_settings(flags, {"optimizer.type": kind, "optimizer.lr": 1})
     return list(_child.call("module steps", flags=plain | {"submit": submit}))
