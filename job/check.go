@@ -100,6 +100,9 @@ func (f File) checkTraining() (key string, err error) {
 	if f.Decision.Sensitivity != 0 && f.Decision.Threshold != 0 {
 		return "decision", errors.New("decision.sensitivity and decision.probability both set the threshold: leave out one")
 	}
+	if err := f.checkMaxSteps(); err != nil {
+		return "max_steps", err
+	}
 	if err := f.checkStopAfter(); err != nil {
 		return "stop_after", err
 	}

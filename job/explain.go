@@ -99,7 +99,7 @@ func (f File) changedDefaults() (causes []string, changes []jobfacts.Change) {
 	var changed, typed []int
 	for i, v := range now {
 		switch {
-		case subject(v.Key), v.Origin == OriginAuto, v.Origin == OriginPlan, v.Origin == OriginEffort: // those three have their own notes
+		case subject(v.Key), v.Origin == OriginAuto, v.Origin == OriginPlan, v.Origin == OriginEffort, v.Origin == OriginMaxSteps: // those four have their own notes
 		case v.Origin == OriginTyped:
 			typed = append(typed, i)
 		case parent(v.Key) == "input" && v.Origin.rank() >= OriginData.rank(): // weights and images have their own notes

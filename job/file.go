@@ -29,6 +29,7 @@ type File struct {
 	LastBatch    LastBatch // default: kept, or shared if that protects batch normalisation
 	PlanFor      int       // machines to choose the batch and more for; default 0, no plan. YAML has only the result.
 	Effort       int       // 1 to 4 chooses the keys that the job leaves out; default 0. YAML has only the result.
+	MaxSteps     int       // shortens the job to a trial of this many training steps; default 0. YAML has only the result.
 	Seed         uint64    // default 1
 	Algorithm    string    // for convolutions: AlgorithmAuto (default) or AlgorithmDirect
 	Precision    string    // PrecisionFloat32, PrecisionInt16 or PrecisionMixed; "" is float32

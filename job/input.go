@@ -120,6 +120,9 @@ func (f File) Fits(d Data) error {
 		key, err = f.fitsDraws(d)
 	}
 	if err == nil {
+		key, err = "epoch_examples", f.fitsEpochExamples(d)
+	}
+	if err == nil {
 		key, err = f.fitsFolds(d)
 	}
 	if err != nil {

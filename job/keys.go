@@ -186,6 +186,8 @@ var keys = []key{
 		when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, and 4 is the most accurate and the slowest"),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 14, depending on the data set's size").
 		when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 14 when fine-tuning)"),
+	wholeKey("max_steps", func(f *File) *int { return &f.MaxSteps }, 0, maxCount, "Shortens the job to a trial of this many training steps and one evaluation. Its schedule and its stages shrink in proportion. The resolved job has epochs and epoch_examples in place of this key. 0 disables it.").
+		when(never).since(11).flag("max-steps", "n", "try the job: shorten it to this many training steps and one evaluation"),
 	wholeKey("batch", func(f *File) *int { return &f.Batch }, 1, maxCount, "Batch size, over all workers.").or("256; less for small data sets and when fine-tuning").
 		when(always).flag("batch", "n", "batch size, over all workers (default 256, less for small data sets and when fine-tuning)"),
 	fieldKey("micro_batches", fmt.Sprint("power of two from 1 to ", maxMicroBatches), func(f *File) *int { return &f.MicroBatches }, wholeNumber, func(f *File) error { return checkMicroBatches(f.MicroBatches) }, "Number of micro-batches into which a batch is split for the workers. Batch normalisation computes its statistics per micro-batch.").or("8; fewer for small batches with batch normalisation or when fine-tuning").

@@ -93,7 +93,7 @@ func TestEveryKey(t *testing.T) {
 func checkRecord(t *testing.T, f File) {
 	t.Helper()
 	again := mustParse(t, f.YAML())
-	again.PlanFor, again.Effort = f.PlanFor, f.Effort // job.yaml has only their results
+	again.PlanFor, again.Effort, again.MaxSteps = f.PlanFor, f.Effort, f.MaxSteps // job.yaml has only their results
 	if f.origin, again.origin = nil, nil; !reflect.DeepEqual(again, f) {
 		t.Errorf("job.yaml loses a value: change the row's .when\n%s\nread %+v\nwant %+v", f.YAML(), again, f)
 	}
@@ -151,7 +151,7 @@ func checkChange(t *testing.T, k *key, before File, value string) {
 		t.Errorf("%s changes the hash: %v, but the recipe has the key: %v", value, changes, stored)
 	}
 	got, want := LogVersion(f.Recipe(d).Canonical(), f.YAML()), k.with(value)
-	inLog := k.path != "effort" // the log gets the keys that it has chosen
+	inLog := k.path != "effort" && k.path != "max_steps" // the log gets the keys that they have chosen
 	if got < want && inLog && !mayBeDefault {
 		t.Errorf("%s waits for version %d of the log, want %d", value, got, want)
 	}

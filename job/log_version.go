@@ -97,6 +97,9 @@ func (r *Recipe) logVersion() uint32 {
 	if slices.ContainsFunc(r.Schedule.Changes, func(c RateChange) bool { return c.After == 0 || c.Divisor != 0 }) {
 		version = max(version, LoopLogVersion)
 	}
+	if f.EpochExamples > 0 && f.fixedOrder() != "" {
+		version = max(version, lookup("max_steps").first) // earlier members refuse the combination
+	}
 	version = max(version, lookup("loss").with(f.lossOn(r.Data))) // each kind of target came with its losses
 	for _, s := range r.Stages {
 		for _, k := range stageKeys {

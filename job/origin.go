@@ -16,21 +16,22 @@ type Origin string
 
 // These are the origins, in their order of precedence.
 const (
-	OriginTyped   Origin = "typed"   // the job file, an override or a flag
-	OriginAuto    Origin = "auto"    // the comparison of networks for the model auto
-	OriginPlan    Origin = "plan"    // the machines of plan_for
-	OriginEffort  Origin = "effort"  // the level of effort
-	OriginRun     Origin = "run"     // the training of the run that the weights come from
-	OriginWeights Origin = "weights" // how pretrained weights were published, and the defaults of fine-tuning
-	OriginData    Origin = "data"    // the data set's size, labels or files
-	OriginModel   Origin = "model"   // the model's tuned defaults
-	OriginDefault Origin = "default" // the general default
+	OriginTyped    Origin = "typed"     // the job file, an override or a flag
+	OriginMaxSteps Origin = "max_steps" // the shortening of a job to a trial
+	OriginAuto     Origin = "auto"      // the comparison of networks for the model auto
+	OriginPlan     Origin = "plan"      // the machines of plan_for
+	OriginEffort   Origin = "effort"    // the level of effort
+	OriginRun      Origin = "run"       // the training of the run that the weights come from
+	OriginWeights  Origin = "weights"   // how pretrained weights were published, and the defaults of fine-tuning
+	OriginData     Origin = "data"      // the data set's size, labels or files
+	OriginModel    Origin = "model"     // the model's tuned defaults
+	OriginDefault  Origin = "default"   // the general default
 )
 
 // rank is higher for an origin that takes precedence. The last two are equal: a rule may replace
 // a value of either origin with one of the other.
 func (o Origin) rank() int {
-	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginAuto, OriginTyped}, o)
+	return slices.Index([]Origin{OriginData, OriginWeights, OriginRun, OriginEffort, OriginPlan, OriginAuto, OriginMaxSteps, OriginTyped}, o)
 }
 
 // Origin returns where the value of a key comes from.
@@ -82,6 +83,7 @@ type origins struct {
 	inherited       *Recipe // of the run whose network and input the job has taken, or nil
 	module          *module // the converted network that the job has taken, or nil
 	learned         jobfacts.Facts
+	cutShort        bool // max_steps has shortened the job
 	mirroredClasses bool // two classes are each other's mirror images
 
 	facts Facts // all that the resolver was given so far

@@ -88,9 +88,10 @@ var rules = []rule{
 	{name: "thresholds", reason: "the validation split can choose a threshold for each class", applies: hasData, choose: (*draft).chooseThresholds},
 	{name: "temperature", reason: "students learn best from softened probabilities", applies: hasData, choose: (*draft).chooseTemperature},
 
-	// The job is adjusted to its built network and its loaded weights: rules_network.go.
+	// The job is adjusted to its built network and its loaded weights: rules_network.go and rules_max_steps.go.
 	{name: "one_logit", reason: "one output stands for two classes", applies: buildsNetwork, needs: jobfacts.NeedNetwork, choose: (*draft).addLogit},
 	{name: noHeadStageRule, reason: "the head is frozen or the network has no backbone", applies: hasNetwork, choose: (*draft).dropHeadStage},
+	{name: "max_steps", reason: "a trial takes only that many steps", applies: exceedsMaxSteps, choose: (*draft).cutShort},
 	{name: "shared_last_batch", reason: "a tiny last batch would harm batch normalisation", applies: hasNetwork, choose: (*draft).shareLastBatch},
 	{name: "weights_normalisation", reason: "the weights expect inputs that are normalised in this way", applies: hasNormalisation, choose: (*draft).takeNormalisation},
 	{name: "loaded_weights", reason: "these initial values were loaded", applies: loadsWeights, choose: (*draft).recordLoaded},

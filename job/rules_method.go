@@ -8,7 +8,7 @@ import (
 type trainingMethod int
 
 const (
-	noDefaults        trainingMethod = iota // none of those rules applies, because the job has no network yet, or a program has set all its fields
+	noDefaults        trainingMethod = iota // none of those rules applies, because the job has no network yet, or all its settings are final
 	modelDefaults                           // from random weights, with the tuned settings of the model
 	effortFromScratch                       // from random weights, with the settings of an effort
 	muonFromScratch                         // from random weights with Muon, but without an effort
@@ -27,7 +27,7 @@ func (f *draft) chooseMethod() {
 	transfer := f.Weights.From != "" && !f.Weights.Partial // main layers that stay random must train from scratch
 	hasMuon := f.origin != nil && f.Optimizer.muon()
 	switch {
-	case f.awaitsChoice():
+	case f.awaitsChoice(), f.wasCutShort():
 		f.method = noDefaults
 	case f.hasEffort() && !transfer:
 		f.method = effortFromScratch

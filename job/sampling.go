@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 
 	"github.com/goccy/go-yaml/ast"
@@ -29,21 +28,35 @@ func samplesClasses(sampling string) bool {
 // checkSampling checks the keys of sampling against the others, and returns the one that is wrong.
 func (f File) checkSampling() (key string, err error) {
 	sampling := cmp.Or(f.Sampling, SamplingUniform)
-	hasOwnLength := sampling == SamplingBalanced || sampling == SamplingSequential
 	switch {
 	case len(f.ClassShares) > 0 && sampling != SamplingWeighted:
 		return "class_shares", fmt.Errorf("class_shares is for sampling weighted, not %s: change the sampling or leave it out", sampling)
-	case f.EpochExamples > 0 && hasOwnLength:
-		return "epoch_examples", fmt.Errorf("epoch_examples is for sampling uniform, replacement or weighted, not %s: change the sampling or leave it out", sampling)
 	case f.Data.Window == 0:
 	case samplesClasses(sampling):
 		return "sampling", fmt.Errorf("sampling %s draws from all examples, but data.window holds only some: take class_weights balanced instead, or leave out the window", sampling)
 	case sampling != SamplingUniform:
 		return "sampling", fmt.Errorf("data.window is for sampling uniform, not %s: leave out one of them", sampling)
-	case f.EpochExamples > 0:
-		return "epoch_examples", errors.New("epoch_examples draws from all examples, but data.window holds only some: leave out one of them")
 	}
 	return "", nil
+}
+
+// fixedOrder returns the setting that gives each epoch an order with one position for each training example, or "".
+// epoch_examples then takes the beginning of that order.
+func (f File) fixedOrder() string {
+	switch {
+	case f.Data.Window > 0:
+		return "data.window"
+	case f.Sampling == SamplingBalanced, f.Sampling == SamplingSequential:
+		return "sampling " + f.Sampling
+	}
+	return ""
+}
+
+func (f File) fitsEpochExamples(d Data) error {
+	if f.fixedOrder() != "" && f.EpochExamples > d.Train {
+		return fmt.Errorf("epoch_examples %d: with %s, an epoch has at most the %d training examples: give fewer, or leave it out", f.EpochExamples, f.fixedOrder(), d.Train)
+	}
+	return nil
 }
 
 func setClassShares(f *File, n ast.Node) error {

@@ -43,7 +43,7 @@ func (k key) isDigest() bool {
 var settings = sync.OnceValue(func() (all []Setting) {
 	f := spelledOut()
 	for _, k := range keys {
-		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "effort" || k.path == "plan_for" || k.isDigest() {
+		if k.path == "tags" || k.path == "notes" || k.path == "record" || k.path == "effort" || k.path == "plan_for" || k.path == "max_steps" || k.isDigest() {
 			continue
 		}
 		s := Setting{Key: k.path}

@@ -114,7 +114,7 @@ func (s *search) expand(base File) (Sweep, error) {
 		}
 		epochs = max(epochs, f.preview(Data{}).Epochs)
 	}
-	if s.method == methodHalving {
+	if s.method == methodHalving && base.MaxSteps == 0 { // shortened trials have only one epoch
 		sweep.Rungs, err = s.rungs(len(points), epochs)
 	}
 	return sweep, err

@@ -155,6 +155,7 @@ var computedFrom = map[string]string{
 	"batch":          "micro_batches epochs stages optimizer.lr optimizer.weight_decay optimizer.batchnorm_momentum schedule.warmup_steps",
 	"epochs":         "stages batch optimizer.lr schedule.warmup_steps",
 	"epoch_examples": "epochs stages optimizer.lr schedule.warmup_steps",
+	"max_steps":      "epochs epoch_examples stages schedule.warmup_steps",
 	"drop_last":      "share_last epochs stages schedule.warmup_steps",
 	"optimizer.lr":   "stages", // the head keeps its rate in the first stage
 

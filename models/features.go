@@ -128,9 +128,10 @@ func FeaturesOf(net *nn.Net, r job.Recipe) (all []Features, err error) {
 				f.Versions = 2
 			}
 			// Workers precompute and share the features only if the stage lasts at
-			// least one epoch for each cached version of an example. A shorter
-			// stage would never use some entries.
-			f.Shared = f.isWorthSharingAcrossWorkers(r) && s.End-s.First >= f.Versions*per
+			// least one pass over the examples for each cached version of an example.
+			// A shorter stage would never use some entries.
+			epochsPerPass := max(1, (r.Data.Train+seq.Train-1)/max(1, seq.Train))
+			f.Shared = f.isWorthSharingAcrossWorkers(r) && s.End-s.First >= f.Versions*epochsPerPass*per
 			all = addOrMergeCachedFeatures(all, f, frozenOperatorsByStage)
 		}
 		if first < end && !r.Data.Untested() {

@@ -47,16 +47,23 @@ func NewSampler(m *Manifest, r job.Recipe, labels []int32) *Sampler {
 
 // Order returns the order of an epoch, from 0.
 func (s *Sampler) Order(epoch int) Order {
+	order := s.order(epoch)
+	order.length = s.length
+	return order
+}
+
+// order may have more positions than the epoch, which then takes the first ones.
+func (s *Sampler) order(epoch int) Order {
 	switch s.sampling {
 	case job.SamplingBalanced:
 		return s.Balance.Order(epoch)
 	case job.SamplingSequential:
 		return Order{draw: func(position int) (int, int) { return position, epoch }}
 	case job.SamplingReplacement, job.SamplingWeighted:
-		return Order{length: s.length, draw: func(position int) (int, int) { return s.independent(epoch, position) }}
+		return Order{draw: func(position int) (int, int) { return s.independent(epoch, position) }}
 	}
-	if s.length != s.manifest.Train {
-		return Order{length: s.length, draw: func(position int) (int, int) { return s.reshuffled(epoch, position) }}
+	if s.length != s.manifest.Train && s.window == 0 {
+		return Order{draw: func(position int) (int, int) { return s.reshuffled(epoch, position) }}
 	}
 	return NewOrder(*s.manifest, s.window, s.seed, epoch)
 }

@@ -79,6 +79,7 @@ type tuningCandidate struct {
 // job's time.
 func (r Resolution) candidateWithSettings(settings ...string) (c tuningCandidate, err error) {
 	r.Facts.Plan, r.Facts.Network = settings, nil
+	r.userJobFile.MaxSteps = 0 // a trial gets the plan of the whole job
 	r.Facts.Pending |= jobfacts.NeedNetwork
 	if err := r.Resolve(); err != nil {
 		return c, err

@@ -140,6 +140,7 @@ def train(**flags: Any) -> Run:
     optimizer   a name, or the module's torch.optim object
     schedule    a name, or that object's scheduler; {"scheduler": s, "interval": "step"} says how often it advances
     epochs, batch, lr, seed, threads
+    max_steps   shortens the job to a trial of this many training steps
     device      "cpu", "gpu" or "gpu:N", with the same model on each; "cuda" and torch.device("cuda") mean "gpu"
     low_rank    a rank, such as 32: wide layers send low-rank gradients, which suits slow links and changes the model
     draws       how many versions of each training example are stored, if its random code has no translation

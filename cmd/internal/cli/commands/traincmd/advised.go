@@ -145,7 +145,8 @@ func (a adviser) settingsOfFile() (settings []job.Value) {
 		return nil
 	}
 	f := a.typed
-	values := append(f.Values(), job.Value{Key: "effort", Value: strconv.Itoa(f.Effort)}, job.Value{Key: "plan_for", Value: strconv.Itoa(f.PlanFor)})
+	values := append(f.Values(), job.Value{Key: "effort", Value: strconv.Itoa(f.Effort)}, job.Value{Key: "plan_for", Value: strconv.Itoa(f.PlanFor)},
+		job.Value{Key: "max_steps", Value: strconv.Itoa(f.MaxSteps)})
 	for i, s := range job.Settings() {
 		if v := &values[i]; s.Zero == nil && !strings.HasPrefix(v.Value, "[") { // a list
 			v.Value = "[" + v.Value + "]"
