@@ -232,7 +232,7 @@ var keys = []key{
 		omits(SamplingUniform).flag("sampling", "name", "how to sample training examples, such as uniform, or balanced to draw each class equally often (default uniform)"),
 	listKey("class_shares", "list of numbers above 0", func(f *File) *[]float32 { return &f.ClassShares }, weightList, setClassShares, checkClassShares, "How often weighted sampling draws each class relative to the others, in the order of the classes.").or("1 for each class").
 		example("[1, 3]").given("sampling=weighted"),
-	wholeKey("epoch_examples", func(f *File) *int { return &f.EpochExamples }, 0, maxCount, "Number of examples that an epoch draws, like num_samples of PyTorch's samplers. 0 is the size of the training split."),
+	wholeKey("epoch_examples", func(f *File) *int { return &f.EpochExamples }, 0, maxCount, "Number of examples that an epoch draws, like num_samples of PyTorch's samplers. 0 is the size of the training split, which is also the limit with balanced or sequential sampling and with data.window."),
 	boolKey("evaluation.flip", func(f *File) *bool { return &f.Evaluation.Flip }, "Test-time augmentation: averages the outputs for each view and its horizontal flip.").
 		withGroup(),
 	wholeKey("evaluation.shift", func(f *File) *int { return &f.Evaluation.Shift }, 0, maxPad, "Test-time augmentation: adds two views, shifted each way along the diagonal by this many pixels.").

@@ -87,3 +87,11 @@ func TestCorrectInFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestImpliedKeys(t *testing.T) {
+	written := []string{"optimizer.lr", "optimizer.momentum", "input.normalize"}
+	implied := ImpliedKeys(func(key string) bool { return slices.Contains(written, key) })
+	if !slices.Contains(implied, "model.init") || !slices.Contains(implied, "stages") || slices.Contains(implied, "input.normalize") {
+		t.Errorf("a record with %q implies %q", written, implied)
+	}
+}
