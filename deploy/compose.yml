@@ -25,6 +25,18 @@ x-image: &image
 x-keys: &after-keys
   keys: {condition: service_completed_successfully}
 
+# For downloads, S3 and webhooks. The cluster's own connections never use a proxy.
+x-internet: &internet
+  HTTPS_PROXY:
+  https_proxy:
+  HTTP_PROXY:
+  http_proxy:
+  NO_PROXY:
+  no_proxy:
+  SSL_CERT_FILE: /certificates.pem # if it is empty, the programs trust Mozilla's list
+
+x-certificates: &certificates {type: bind, source: "${SSL_CERT_FILE:-/dev/null}", target: /certificates.pem, read_only: true}
+
 x-coordinator: &coordinator
   <<: *image
   restart: unless-stopped # on-failure would not start it after a reboot
@@ -33,6 +45,7 @@ x-coordinator: &coordinator
     <<: *after-keys
     nats: {condition: service_started}
   environment:
+    <<: *internet
     CONVOY_TLS: /key
     CONVOY_LISTEN: 0.0.0.0:7070
     CONVOY_RAFT_LISTEN: 0.0.0.0:7071
@@ -93,17 +106,17 @@ services:
     <<: *coordinator
     command: [serve, --id, c1, --store, /data, --advertise, "c1:7070", --raft-advertise, "c1:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_1:-7076}"]
     ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_1:-7070}:7070", "127.0.0.1:${CONVOY_PAGE_1:-7076}:7075"]
-    volumes: ["c1:/data", "key-c1:/key"]
+    volumes: ["c1:/data", "key-c1:/key", *certificates]
   c2:
     <<: *coordinator
     command: [serve, --id, c2, --store, /data, --advertise, "c2:7070", --raft-advertise, "c2:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_2:-7077}"]
     ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_2:-7080}:7070", "127.0.0.1:${CONVOY_PAGE_2:-7077}:7075"]
-    volumes: ["c2:/data", "key-c2:/key"]
+    volumes: ["c2:/data", "key-c2:/key", *certificates]
   c3:
     <<: *coordinator
     command: [serve, --id, c3, --store, /data, --advertise, "c3:7070", --raft-advertise, "c3:7071", --http-url, "http://127.0.0.1:${CONVOY_PAGE_3:-7078}"]
     ports: ["${CONVOY_PUBLISH:-127.0.0.1}:${CONVOY_PORT_3:-7090}:7070", "127.0.0.1:${CONVOY_PAGE_3:-7078}:7075"]
-    volumes: ["c3:/data", "key-c3:/key"]
+    volumes: ["c3:/data", "key-c3:/key", *certificates]
 
   # It has no health check; its clients connect again and again.
   nats:
@@ -139,16 +152,21 @@ services:
     command: [--help]
     working_dir: /work
     environment:
+      <<: *internet
       CONVOY_ADDR: c1,c2,c3
       CONVOY_TLS: /authority/admin
       CONVOY_MOUNTS: /proc/self/mountinfo # to refuse outputs that would vanish with the container
       HOME: /cache
       HF_ENDPOINT:
       HF_TOKEN:
+      HF_HUB_OFFLINE:
+      HF_HUB_ETAG_TIMEOUT:
+      HF_HUB_DOWNLOAD_TIMEOUT:
     volumes:
       - {type: bind, source: "${PWD:-..}", target: /work}
       - authority:/authority:ro
       - client-cache:/cache
+      - *certificates
 
 volumes:
   c1:

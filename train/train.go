@@ -93,6 +93,8 @@ var (
 	ErrCancelled = failure.ErrCancelled
 	// ErrDiskFull means that the folder's disk is full. A run that has begun can be resumed.
 	ErrDiskFull = failure.ErrDiskFull
+	// ErrUnreachable means that a download host or an object store does not answer. The same call may work later.
+	ErrUnreachable = failure.ErrUnreachable
 	// ErrDiverged means that the loss or the gradient was not finite.
 	ErrDiverged = errors.New("diverged")
 	// ErrNoWinner means that no trial of a sweep ran to its end.

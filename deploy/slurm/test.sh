@@ -303,7 +303,7 @@ memory() {
 offline() {
 	local code=0
 	srun --nodes=2 coordinator train --distributed --weights timm/resnet18.a1_in1k --out runs/offline &>offline.out || code=$?
-	[ "$code" -ne 0 ] && grep -q 'coordinator model summary timm/resnet18.a1_in1k' offline.out || die "no advice for nodes without internet"
+	[ "$code" -ne 0 ] && grep -q 'coordinator model fetch timm/resnet18.a1_in1k' offline.out || die "no advice for nodes without internet"
 	say "nodes without internet say how to fill the cache"
 }
 

@@ -65,6 +65,9 @@ func Architectures() (names []string) {
 
 // Config reads config.json, and preprocessor_config.json if the model is of Transformers.
 func (m *Model) Config(ctx context.Context) (c Config, err error) {
+	if known := m.pinned; m.isPinned() {
+		return Config{Architecture: cmp.Or(known.Names.Timm, known.Names.Transformers), Model: known.Name, Input: known.Pretrained.InputSettings()}, nil
+	}
 	var all map[string]any
 	if err := m.decode(ctx, configFile, &all); err != nil {
 		return c, err
@@ -131,8 +134,11 @@ func clip(text string) string {
 	return printable.Text(text)
 }
 
-// read returns the text of a small file, nil if there is none.
+// read returns the text of a small file, nil if there is none. Pinned weights have none.
 func (m *Model) read(ctx context.Context, name string) (_ []byte, err error) {
+	if m.isPinned() {
+		return nil, nil
+	}
 	path, err := m.files.small(ctx, name)
 	if errors.Is(err, errAbsent) {
 		return nil, nil
@@ -264,11 +270,8 @@ func numbers(values []float64) string {
 
 // Licence returns the licence of the weights as their model card or c states it, "" if neither does.
 func (m *Model) Licence(ctx context.Context, c Config) (string, error) {
-	if m.licence != "" {
-		return m.licence, nil
-	}
 	card, err := m.read(ctx, cardFile)
-	if licence := cmp.Or(licenceIn(string(card)), c.licence); licence != "" {
+	if licence := cmp.Or(m.pinned.Pretrained.Licence, licenceIn(string(card)), c.licence); licence != "" {
 		return clip(licence), nil
 	}
 	return "", err

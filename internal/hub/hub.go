@@ -7,7 +7,8 @@
 // downloads nothing that a job names.
 //
 // A recipe has only the digest of the weights' values. A pinned file is identified by its SHA-256,
-// so a mirror may serve it from another commit.
+// so a mirror may serve it from another commit. The pin also has the architecture and the
+// preprocessing, so no other file of that repository is read.
 package hub
 
 import (
@@ -18,6 +19,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"convoy/internal/zoo"
 )
 
 // The files of a published model.
@@ -47,8 +50,19 @@ type Model struct {
 	Name    string // for people: the repository, or the folder
 	Address string // as a value of model.weights that always means these files
 	files   files
-	licence string // of pinned weights
+	pinned  zoo.Model // whose pinned weights these are; else the zero value
 }
+
+// pinAt makes m the pinned weights at an address, if there are any.
+func (m *Model) pinAt(address string) {
+	for _, known := range zoo.All {
+		if known.Pretrained.SHA256 != "" && known.Pretrained.Address() == address {
+			m.pinned = known
+		}
+	}
+}
+
+func (m *Model) isPinned() bool { return m.pinned.Pretrained != zoo.Pin{} }
 
 // files are those of one model. Errors wrap errAbsent if there is no such file.
 type files interface {

@@ -19,7 +19,6 @@ import (
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
-	"convoy/internal/zoo"
 )
 
 const (
@@ -32,7 +31,6 @@ type repository struct {
 	*Hub
 	cache
 	name, revision, commit string
-	asked                  string            // the name with its revision, as it was given
 	sha256                 string            // that the weights must have; "" if they are not pinned
 	away                   error             // why the server is asked again only for files that the cache lacks
 	answers                map[string]answer // by commit and file, so that a job sees one state of the server
@@ -50,15 +48,12 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 	if !IsName(name) {
 		return nil, fmt.Errorf("%q is not a repository: write ORG/NAME or ORG/NAME@REVISION", clip(name))
 	}
-	r := &repository{Hub: h, asked: name, answers: map[string]answer{}}
+	r := &repository{Hub: h, answers: map[string]answer{}}
 	r.name, r.revision, _ = strings.Cut(name, "@")
 	r.revision, r.cache = cmp.Or(r.revision, mainBranch), cacheOf(h.Cache, r.name)
 	m := &Model{Name: r.name, files: r}
-	for _, known := range zoo.All {
-		if pin := known.Pretrained; pin.Address() == name {
-			r.sha256, m.licence = pin.SHA256, pin.Licence
-		}
-	}
+	m.pinAt(name)
+	r.sha256 = m.pinned.Pretrained.SHA256
 	err := r.resolve(ctx, r.sha256 == "" || !isFile(r.blob(r.sha256)) || r.commitOf(mainBranch) == "")
 	if err != nil && r.sha256 != "" { // a mirror may have commits of its own, and a history can be rewritten
 		r.revision = mainBranch
@@ -69,7 +64,10 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	m.Address = r.name + "@" + r.commit
+	if m.Address = name; r.sha256 == "" {
+		m.Address = r.name + "@" + r.commit
+		m.pinAt(m.Address) // the cache has no config.json of a commit that was downloaded as pinned weights
+	}
 	return m, nil
 }
 
@@ -77,7 +75,7 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 func (r *repository) explain(err error) error {
 	if errors.Is(err, failure.ErrUnreachable) {
 		return fmt.Errorf("%s is not complete in the cache %s, and %w; for a machine without internet, fill a shared or copied cache from another one with `%s`",
-			r.name, platform.Quote(r.Cache), err, platform.Coordinator("model", "summary", r.asked))
+			r.name, platform.Quote(r.Cache), err, r.FetchCommand)
 	}
 	return fmt.Errorf("%s: %w", r.name, err)
 }
@@ -89,7 +87,11 @@ func (r *repository) resolve(ctx context.Context, insist bool) (err error) {
 	if cached == r.revision {
 		return nil
 	}
-	for _, file := range append([]string{configFile}, weightFiles...) {
+	files := append([]string{configFile}, weightFiles...)
+	if r.sha256 != "" {
+		files = []string{safetensorsFile}
+	}
+	for _, file := range files {
 		var e entry
 		e, err = r.ask(ctx, r.revision, file, insist && cached == "")
 		var absent absence
@@ -181,7 +183,7 @@ func (r *repository) file(ctx context.Context, name string, most int64, pinned s
 	if tag != "" && hasTag(path, tag) {
 		return path, nil
 	}
-	there, exists := isFile(path), r.sha256 != "" && (name == configFile || name == safetensorsFile)
+	there, exists := isFile(path), pinned != ""
 	copied := there && tag == "" // without a link, the cache has no digest of it
 	marked := !exists && isFile(r.absent(r.commit, name))
 	e, err := r.ask(ctx, r.commit, name, !copied && !marked && (name != cardFile || r.cachedWeights() < 0))
@@ -194,10 +196,12 @@ func (r *repository) file(ctx context.Context, name string, most int64, pinned s
 		return "", ctx.Err()
 	case copied && (err != nil || e.describes(name, path)):
 		return path, nil
-	case there && err != nil:
+	case there && errors.Is(err, errAbsent): // the caller must not go on without the file
 		return "", fmt.Errorf("%s is damaged, and cannot be downloaded again: %v", platform.Quote(path), err)
+	case there && err != nil:
+		return "", fmt.Errorf("%s is damaged, and cannot be downloaded again: %w", platform.Quote(path), err)
 	case exists && errors.Is(err, errAbsent):
-		return "", r.explain(unreachable(r.Endpoint.Host, fmt.Errorf("it does not find %s, which the model has", name)))
+		return "", r.explain(r.unreachable(r.Endpoint.Host, fmt.Errorf("it does not find %s, which the model has", name)))
 	case marked && err != nil, unconfirmed(err):
 		return "", errAbsent
 	case errors.Is(err, errAbsent):
@@ -292,7 +296,7 @@ func (r *repository) classify(ctx context.Context, name string, err error) error
 	err = fmt.Errorf("%s: %w", name, err)
 	advised := r.advise(err)
 	if f, is := errors.AsType[*download.Failure](err); is && errors.Is(advised, errAbsent) { // the server has just described it
-		advised = unreachable(f.Host, err)
+		advised = r.unreachable(f.Host, err)
 	}
 	return r.explain(advised)
 }

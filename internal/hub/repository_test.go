@@ -17,8 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"convoy/internal/formats/classnames"
 	"convoy/internal/system/failure"
 	"convoy/internal/test/hubtest"
+	"convoy/internal/test/skip"
 	"convoy/internal/zoo"
 )
 
@@ -308,11 +310,11 @@ func TestPinnedDigestDecides(t *testing.T) {
 	defer func(all []zoo.Model) { zoo.All = all }(zoo.All)
 	zoo.All = []zoo.Model{{Pretrained: pin}}
 	s, h := start(t), hubOf(t)
-	delete(s.Files, configFile)
+	delete(s.Files, safetensorsFile)
 	_, err := get(t, h, pin.Address())
-	says(t, err, "does not find config.json")
+	says(t, err, "does not find model.safetensors")
 
-	s.Files[configFile], s.Files[safetensorsFile] = []byte(hubtest.ResNet18), []byte("others")
+	s.Files[safetensorsFile] = []byte("others")
 	_, err = get(t, h, pin.Address())
 	says(t, err, "not the pinned file")
 
@@ -351,6 +353,51 @@ func TestNameIn(t *testing.T) {
 	} {
 		if got := NameIn(address); got != want && (want != "" || got != address) {
 			t.Errorf("%s is %s, want %q", address, got, want)
+		}
+	}
+}
+
+// TestPinnedPreprocessingDecides: the config.json of a mirror, or of the cache, changes nothing.
+func TestPinnedPreprocessingDecides(t *testing.T) {
+	const withNames = `{"architecture": "resnet50", "label_names": ["a", "b"], "pretrained_cfg": {"input_size": [3, 8, 8]}}`
+	defer func(all []zoo.Model) { zoo.All = all }(zoo.All)
+	for _, commit := range []string{hubtest.Commit, strings.Repeat("c", 40)} {
+		for _, files := range []map[string][]byte{{}, {configFile: []byte(withNames)}} {
+			pin := zoo.Pin{Repository: name, Commit: commit, SHA256: tag, Input: "input.resize=64 input.fit=crop"}
+			zoo.All = []zoo.Model{{Name: "net", Names: zoo.Names{Timm: "net"}, Pretrained: pin}}
+			s, h := start(t), hubOf(t)
+			s.Files, files[safetensorsFile] = files, values
+			mustGet(t, h, name) // on a mirror with other commits, this puts config.json into the cache
+			m, err := h.Open(t.Context(), pin.Address())
+			check(t, err)
+			config, err := m.Config(t.Context())
+			check(t, err)
+			_, err = m.Classes(t.Context(), 2)
+			if config.Model != "net" || strings.Join(config.Input, " ") != pin.Input || m.Address != pin.Address() || !errors.Is(err, classnames.ErrNone) {
+				t.Errorf("%s has %+v and the classes %v", m.Address, config, err)
+			}
+		}
+	}
+}
+
+// TestPinsAreAsPublished compares each pin's preprocessing with the files of its commit.
+func TestPinsAreAsPublished(t *testing.T) {
+	skip.Long(t)
+	skip.Offline(t)
+	all := zoo.All
+	defer func() { zoo.All = all }()
+	zoo.All = slices.Clone(all)
+	for i, known := range all {
+		if zoo.All[i].Pretrained = (zoo.Pin{}); known.Pretrained == (zoo.Pin{}) { // so that the files are read
+			continue
+		}
+		m, err := hubOf(t).Open(t.Context(), known.Pretrained.Address())
+		check(t, err)
+		config, err := m.Config(t.Context())
+		check(t, err)
+		_, err = m.Classes(t.Context(), classnames.Any)
+		if config.Model != known.Name || !slices.Equal(config.Input, known.Pretrained.InputSettings()) || !errors.Is(err, classnames.ErrNone) {
+			t.Errorf("%s is published with %+v and the classes %v", known.Name, config, err)
 		}
 	}
 }

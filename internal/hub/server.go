@@ -32,6 +32,9 @@ type Hub struct {
 	Stall    time.Duration // see download.File
 	Pause    time.Duration // see download.Retries
 
+	// FetchCommand fills the cache on another machine. The error for a file that cannot be downloaded advises it.
+	FetchCommand string
+
 	Note     func(text string)
 	Progress func(done, total int64) // of a file of weights; may be nil
 
@@ -97,17 +100,17 @@ func (h *Hub) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.Header.Del("Referer") // it may be a signed address
 	r.Close = true          // leave no idle connection behind
 	if h.Token == "" || origin(r.URL) != origin(h.Endpoint) {
-		return http.DefaultTransport.RoundTrip(r)
+		return download.Transport.RoundTrip(r)
 	}
 	signed := r.Clone(r.Context())
 	signed.Header.Set("Authorization", "Bearer "+h.Token)
-	refused, err := http.DefaultTransport.RoundTrip(signed)
+	refused, err := download.Transport.RoundTrip(signed)
 	if err != nil || refused.StatusCode != http.StatusUnauthorized && refused.StatusCode != http.StatusForbidden {
 		return refused, err
 	}
 	_ = refused.Body.Close() // only its header is used
 	refused.Body = http.NoBody
-	response, err := http.DefaultTransport.RoundTrip(r)
+	response, err := download.Transport.RoundTrip(r)
 	switch {
 	case err != nil, h.staleToken, download.Transient(response.StatusCode):
 	case response.StatusCode < http.StatusBadRequest, response.Header.Get("X-Error-Code") == "EntryNotFound":
@@ -211,15 +214,15 @@ func (h *Hub) head(ctx context.Context, u *url.URL, patience time.Duration) (e e
 	return e, errors.New("too many redirects")
 }
 
-func unreachable(host string, why error) error {
-	return failure.Unreachablef("no download from %s (%w): check the network and try again; behind a firewall set HTTPS_PROXY, name a mirror with HF_ENDPOINT, or name a downloaded folder", host, why)
+func (h *Hub) unreachable(host string, why error) error {
+	return failure.Unreachablef("no download from %s (%w): %s; or name a mirror with HF_ENDPOINT", host, why, download.NetworkRemedy(why, h.Endpoint.Scheme))
 }
 
 // advise gives the error of a request its kind and its remedy.
 func (h *Hub) advise(err error) error {
 	f, is := errors.AsType[*download.Failure](err)
 	if !is {
-		return unreachable(h.Endpoint.Host, err)
+		return h.unreachable(h.Endpoint.Host, err)
 	}
 	code, commit := f.Header.Get("X-Error-Code"), f.Header.Get("X-Repo-Commit")
 	token, higher := "set HF_TOKEN to a token that may read it", ", or set HF_TOKEN to a valid token for a higher limit"
@@ -243,7 +246,7 @@ func (h *Hub) advise(err error) error {
 	case f.Status == http.StatusNotFound:
 		return absence{error: fmt.Errorf("%s has no such model (%w): check its name", f.Host, err)}
 	case f.Status != http.StatusUnauthorized && f.Status != http.StatusForbidden, f.Host != h.Endpoint.Host && code == "":
-		return unreachable(f.Host, err)
+		return h.unreachable(f.Host, err)
 	}
 	return fmt.Errorf("%s has no such repository, or refuses it (%w): check its name; if it is private, %s", f.Host, err, token)
 }

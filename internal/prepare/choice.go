@@ -77,7 +77,7 @@ func (o Opener) newChooser() *auto.Chooser {
 	return &auto.Chooser{
 		Threads: cmp.Or(o.Threads, threads.Cores()), Device: o.Device, DeviceNote: o.DeviceNote, FeatureCache: o.FeatureCache, Progress: o.progress(),
 		Prepare: func(ctx context.Context, f job.File, sample *data.Set) (auto.Prepared, error) {
-			j, err := o.ForVisitor(ctx, f, sample)
+			j, err := o.needing(jobfacts.AutoModel).ForVisitor(ctx, f, sample)
 			if err != nil {
 				return auto.Prepared{}, failure.Usage(err)
 			}

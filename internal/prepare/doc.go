@@ -10,6 +10,7 @@
 //
 //	choice.go          compares the candidates of the model auto, through package auto
 //	data_facts.go      reads and divides the data set, in the steps that the resolver asks for
+//	downloads.go       fills the cache of published weights, and advises the command for that
 //	mirror.go          tests whether the images may be mirrored
 //	inherit.go         describes the run that trained the weights
 //	remembered.go      applies an earlier run's reading of the data

@@ -34,14 +34,18 @@ func PinOf(name string) string {
 	return ""
 }
 
-// IsPublished reports whether a name can only mean pretrained weights: a download of them, or
-// ORG/NAME. ORG/NAME is treated as a mistyped path if there is a folder ORG, unless it has a
-// revision.
+// isRepository reports whether a name means a repository of Hugging Face. ORG/NAME is treated as a path if
+// there is a folder ORG, unless it has a revision.
+func isRepository(name string) bool {
+	name = hub.NameIn(name)
+	org, _, _ := strings.Cut(name, "/")
+	return hub.IsName(name) && (strings.Contains(name, "@") || org != "runs" && !rundir.Exists(org))
+}
+
+// IsPublished reports whether a name can only mean pretrained weights: a download of them, or a repository.
 func IsPublished(ctx context.Context, name string) bool {
 	if !rundir.Exists(name) {
-		name = hub.NameIn(name)
-		org, _, _ := strings.Cut(name, "/")
-		return hub.IsName(name) && (strings.Contains(name, "@") || org != "runs" && !rundir.Exists(org))
+		return isRepository(name)
 	}
 	file := name
 	if runs.IsFolder(name) {

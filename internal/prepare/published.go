@@ -94,7 +94,7 @@ func (c *cache) configure(ctx context.Context, r *resolve.Resolution) (g *initia
 
 func weightsError(ctx context.Context, f *job.File, err error) error {
 	if ctx.Err() != nil {
-		return failure.Interruptedf("interrupted while the weights were read: the same command continues a download where it stopped")
+		return errInterruptedDownload
 	}
 	return failure.Usage(f.Errorf("model.weights", "%w", err))
 }
@@ -147,7 +147,7 @@ func (c *cache) fromHub(ctx context.Context, name string, optional bool) (*hub.M
 		return nil, hub.Config{}, err
 	}
 	h.Offline, h.Optional = h.Offline || c.Offline, optional
-	h.Note = c.trouble
+	h.Note, h.FetchCommand = c.trouble, c.fetchCommand(name)
 	if c.Progress != nil {
 		h.Progress = func(done, total int64) { c.Progress(core.StageDownload, done, total) }
 	}

@@ -56,6 +56,7 @@ type Opener struct {
 	model   *card.Input        // of that network, if it only scores them
 	held    *data.Set          // see ForVisitor
 	scorers []*scoring.Network // see ScoredBy
+	needed  []string           // see needing
 }
 
 func (o Opener) tell(notices ...notice.Notice) {

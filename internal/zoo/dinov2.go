@@ -13,11 +13,11 @@ import (
 var (
 	dinoV2Small = dinoV2Config{embedDim: 384, numHeads: 6, numBlocks: 12}.model("small", Pin{
 		Repository: "facebook/dinov2-small", Commit: "ed25f3a31f01632728cabb09d1542f84ab7b0056", Licence: "apache-2.0",
-		SHA256: "ae1e99fcefd534ed978cdeb8326f08030c96e28b7a81ffcbc98a857c84d14be1",
+		SHA256: "ae1e99fcefd534ed978cdeb8326f08030c96e28b7a81ffcbc98a857c84d14be1", Input: dinoV2Input,
 	})
 	dinoV2Base = dinoV2Config{embedDim: 768, numHeads: 12, numBlocks: 12}.model("base", Pin{
 		Repository: "facebook/dinov2-base", Commit: "f9e44c814b77203eaa57a6bdbbd535f21ede1415", Licence: "apache-2.0",
-		SHA256: "d73036b56966966d07975d696bde331762f37297e2f095de8cea0040c3aa0841",
+		SHA256: "d73036b56966966d07975d696bde331762f37297e2f095de8cea0040c3aa0841", Input: dinoV2Input,
 	})
 )
 

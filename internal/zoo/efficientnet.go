@@ -18,7 +18,7 @@ var efficientNetB0 = Model{
 	Names:    Names{Timm: "efficientnet_b0", Marker: `features\.1\.0\.block\.1\.fc1$`, Renames: torchvisionEfficientNetRenames()},
 	Pretrained: Pin{
 		Repository: "timm/efficientnet_b0.ra_in1k", Commit: "1b5383e5f79cc0f7fc067e372f8f26a5fa73f26a", Licence: "apache-2.0",
-		SHA256: "d569899762ea9b1384ee07f4af64805cf8caa1c55f9253ebb1080dc40e87a2cd",
+		SHA256: "d569899762ea9b1384ee07f4af64805cf8caa1c55f9253ebb1080dc40e87a2cd", Input: imageNetInput,
 	},
 	Scales: Scales{Features: 14, SmallFeatures: 15, Sensitivity: 3.3},
 	Layers: func(classes int) nn.Chain {

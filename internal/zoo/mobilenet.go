@@ -17,7 +17,7 @@ var mobileNetV2 = Model{
 	Input:    imageNetInputShape,
 	Pretrained: Pin{
 		Repository: "timm/mobilenetv2_100.ra_in1k", Commit: "5afa12513b048c79b9147a5d210e9bdc50035481", Licence: "apache-2.0",
-		SHA256: "55ea4fb3a96010b933710ebf44fc965b070d5cd054d3f35e44f2d1320b4a714e",
+		SHA256: "55ea4fb3a96010b933710ebf44fc965b070d5cd054d3f35e44f2d1320b4a714e", Input: imageNetInput,
 	},
 	Scales: Scales{Features: 14, SmallFeatures: 57, Sensitivity: 2.6},
 	// These rules turn timm's MobileNetV2 layer names into numbered names

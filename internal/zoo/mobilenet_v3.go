@@ -26,7 +26,7 @@ var (
 		{5, 576, 96, 144, nn.HardSwish{}, 1},
 	}, Pin{
 		Repository: "timm/mobilenetv3_small_100.lamb_in1k", Commit: "76b303ec28c466e9df37f4745dfb7aef20ab87ae", Licence: "apache-2.0",
-		SHA256: "46d2c063b18125884c48937afa4c49e18128869e52e8db96df48bf0a4d7ff697",
+		SHA256: "46d2c063b18125884c48937afa4c49e18128869e52e8db96df48bf0a4d7ff697", Input: imageNetInput,
 	}, Scales{Features: 20, SmallFeatures: 24, Sensitivity: 5})
 
 	// mobileNetV3Large has the blocks of table 1 in the MobileNetV3 paper.
@@ -48,7 +48,7 @@ var (
 		{5, 960, 160, 240, nn.HardSwish{}, 1},
 	}, Pin{
 		Repository: "timm/mobilenetv3_large_100.ra_in1k", Commit: "96f46a1c52932f27492dff66c72378eb99b443a7", Licence: "apache-2.0",
-		SHA256: "f425af34cc1cead2b5d6211f789a1f30b94835dc32f9c0fcc5a916e4fd2dde85",
+		SHA256: "f425af34cc1cead2b5d6211f789a1f30b94835dc32f9c0fcc5a916e4fd2dde85", Input: imageNetInput,
 	}, Scales{Features: 15, SmallFeatures: 13, Sensitivity: 3.1})
 )
 

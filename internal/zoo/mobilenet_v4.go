@@ -31,7 +31,7 @@ var (
 		{plainConvBlock, 1, 0, 0, 960, 1},
 	}}, Pin{
 		Repository: "timm/mobilenetv4_conv_small.e2400_r224_in1k", Commit: "331fb803779522b685cf942e15f914fb6741c1eb", Licence: "apache-2.0",
-		SHA256: "7a7102ec18f62bbfb555b6fe829bbb5af749516b84174926c29ffdfdfc03aec4",
+		SHA256: "7a7102ec18f62bbfb555b6fe829bbb5af749516b84174926c29ffdfdfc03aec4", Input: imageNetInput,
 	})
 
 	mobileNetV4Medium = mobileNetV4("medium", [][]mobileNetV4BlockSpec{{

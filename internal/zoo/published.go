@@ -1,5 +1,7 @@
 package zoo
 
+import "strings"
+
 // DefaultPretrainedModel is the name of the model that a job uses if it asks for
 // pretrained weights without naming a model.
 const DefaultPretrainedModel = "resnet18"
@@ -14,7 +16,21 @@ type Pin struct {
 	// Licence is the licence of the pretrained weights, as their model card
 	// states it.
 	Licence string
+	// Input is the preprocessing that the files of the commit specify, as
+	// job-file settings with spaces between them. Jobs take it from here, so
+	// a mirror or a cache with other files cannot change them.
+	Input string
 }
+
+// These are the values of Pin.Input.
+const (
+	imageNetInput = "input.resize=224 input.fit=crop input.crop_pct=0.875 input.filter=bicubic input.normalize=imagenet"
+	resNetA1Input = "input.resize=224 input.fit=crop input.crop_pct=0.95 input.filter=bicubic input.normalize=imagenet"
+	dinoV2Input   = "input.resize=224 input.fit=crop input.crop_pct=0.875 input.filter=bicubic input.crop_rounding=down input.normalize=imagenet"
+)
+
+// InputSettings returns the settings of Input, such as "input.resize=224".
+func (p Pin) InputSettings() []string { return strings.Fields(p.Input) }
 
 // Address returns the location of the pretrained weights as
 // "repository@commit", the format of the job-file key model.weights.

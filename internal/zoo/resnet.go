@@ -15,12 +15,12 @@ import (
 var (
 	resNet18 = resNet(18, batchNormDefaults(0.2, 2), basicBlockMainBranch, 2, 2, 2, 2).withPretrainedWeights("resnet18", "resnet basic [2 2 2 2] [64 128 256 512]", Pin{
 		Repository: "timm/resnet18.a1_in1k", Commit: "491b427b45c94c7fb0e78b5474cc919aff584bbf", Licence: "apache-2.0",
-		SHA256: "80c49dee3da4822c009c5a7fe591e9223c5a2cfcf95a4067ca4dfb5a7b89c612",
+		SHA256: "80c49dee3da4822c009c5a7fe591e9223c5a2cfcf95a4067ca4dfb5a7b89c612", Input: resNetA1Input,
 	})
 	resNet34 = resNet(34, batchNormDefaults(0.2, 2), basicBlockMainBranch, 3, 4, 6, 3).withPretrainedWeights("resnet34", "resnet basic [3 4 6 3] [64 128 256 512]", Pin{})
 	resNet50 = resNet(50, batchNormDefaults(0.05, 20), bottleneckBlockMainBranch, 3, 4, 6, 3).withPretrainedWeights("resnet50", "resnet bottleneck [3 4 6 3] [256 512 1024 2048]", Pin{
 		Repository: "timm/resnet50.a1_in1k", Commit: "767268603ca0cb0bfe326fa87277f19c419566ef", Licence: "apache-2.0",
-		SHA256: "773525d5821de224f8f30c33377b7a795d7863e08522698200d3217d3f2a41bb",
+		SHA256: "773525d5821de224f8f30c33377b7a795d7863e08522698200d3217d3f2a41bb", Input: resNetA1Input,
 	})
 
 	resNet20, resNet32, resNet56 = cifarResNet(3), cifarResNet(5), cifarResNet(9)

@@ -140,7 +140,7 @@ func FailureOf(err error) *Failure {
 	code, message := failed, printable.Error(err)
 	isUnreachable := errors.Is(err, failure.ErrUnreachable) || errors.As(err, new(*client.UnreachableError))
 	switch {
-	case !isUnreachable && (errors.Is(err, failure.ErrUsage) || client.BadInput(err)): // a failed download is marked as both
+	case !isUnreachable && (errors.Is(err, failure.ErrUsage) || client.BadInput(err)): // a coordinator that does not answer may be marked as both
 		code = badInput
 	case errors.Is(err, failure.ErrInterrupted):
 		code = interrupted

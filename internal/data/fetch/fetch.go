@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bufio"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -114,6 +115,7 @@ func errNotPublished(path string) error {
 func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) (int64, error) {
 	part := filepath.Join(dir, "."+f.Name+".part")
 	var errs []error
+	remedy := ""
 	for _, host := range hosts {
 		folder, err := url.Parse(host)
 		if err != nil {
@@ -136,14 +138,16 @@ func (f File) fetch(ctx context.Context, hosts []string, dir string, o Options) 
 		if failed, is := errors.AsType[*download.Failure](err); is && failed.Host != d.From.Host {
 			err = fmt.Errorf("redirected to %s: %w", failed.Host, err)
 		}
+		remedy = cmp.Or(remedy, download.NetworkRemedy(err, folder.Scheme))
 		errs = append(errs, fmt.Errorf("%s: %w", d.From.Redacted(), err))
 	}
-	return 0, Unreachable{File: f.Name, Dir: dir, err: errors.Join(errs...)}
+	return 0, Unreachable{File: f.Name, Dir: dir, Remedy: remedy, err: errors.Join(errs...)}
 }
 
 // Unreachable is the error for a file that no host provided.
 type Unreachable struct {
 	File, Dir string
+	Remedy    string // for the first host
 	err       error
 }
 

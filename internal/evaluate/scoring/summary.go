@@ -101,8 +101,8 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 		own := job.DefaultsFor(m.Name, job.Data{})
 		s.Defaults = &Defaults{own.LR, own.Momentum, own.ClipNorm, own.Schedule, own.Init, own.Normalize}
 	}
-	if m.Pretrained.Repository != "" {
-		s.Pretrained = (*Pretrained)(&m.Pretrained)
+	if pin := m.Pretrained; pin.Repository != "" {
+		s.Pretrained = &Pretrained{pin.Repository, pin.Commit, pin.SHA256, pin.Licence}
 	}
 	for _, l := range net.Layers() {
 		activations := floatBytes * l.Out.Len()

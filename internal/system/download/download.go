@@ -1,5 +1,6 @@
 // Package download downloads one file over HTTP. It resumes after a break, also in a later call,
-// and accepts only a file that passes the caller's check.
+// and accepts only a file that passes the caller's check. It also has the advice on proxies and
+// certificates for Convoy's other HTTP requests.
 package download
 
 import (
@@ -38,7 +39,7 @@ type File struct {
 // Get downloads the file until it is right, and returns its size. Errors of the disk are a
 // *fs.PathError. After an error, Part keeps what a later call can continue.
 func (f File) Get(ctx context.Context) (size int64, err error) {
-	f.Client = cmp.Or(f.Client, &http.Client{})
+	f.Client = cmp.Or(f.Client, &http.Client{Transport: Transport})
 	f.Stall = cmp.Or(f.Stall, 30*time.Second)
 	return (&download{f}).run(ctx)
 }

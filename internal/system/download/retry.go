@@ -54,6 +54,9 @@ func Refusal(r *http.Response) *Failure {
 		text += fmt.Sprintf("; the server asks to wait %v", f.wait)
 	}
 	f.Err = errors.New(text)
+	if r.StatusCode == http.StatusProxyAuthRequired { // to a request without TLS, which needs no tunnel
+		f.Err = ProxyRefusal(r.StatusCode)
+	}
 	return f
 }
 
@@ -95,7 +98,7 @@ func NoConnection(err error) bool {
 // tries returns how often a request that fails in this way is made.
 func (f *Failure) tries() int {
 	switch {
-	case f.wait > maxWait, errors.As(f.Err, new(*tls.CertificateVerificationError)):
+	case f.wait > maxWait, RefusedByProxy(f.Err), errors.As(f.Err, new(*tls.CertificateVerificationError)):
 		return 1
 	case f.Status == 0, Transient(f.Status):
 		return MaxTries

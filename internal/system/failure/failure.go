@@ -27,10 +27,11 @@ func (e marked) Is(target error) bool { return target == e.kind }
 // Mark gives err a kind, and keeps its message.
 func Mark(err, kind error) error { return marked{err, kind} }
 
-// Usage marks err as an error of the command line or an input. It returns nil for nil.
+// Usage marks err as an error of the command line or an input. It returns nil for nil. An outage or a full
+// disk keeps its kind, because the same input may work later.
 func Usage(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrDiskFull) {
+		return err
 	}
 	return marked{err, ErrUsage}
 }

@@ -60,6 +60,7 @@ type Client struct {
 	s3      *s3.Client
 	keys    keyring
 	server  string   // for messages
+	scheme  string   // of its URL
 	regions sync.Map // of the buckets that are not in the configured region
 	// virtual says that the profile puts the bucket into the host's name of a server other than Amazon's.
 	// Such a name may not exist, so inPath has for each bucket which style has worked.
@@ -77,7 +78,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := &Client{config: c, server: "Amazon S3", keys: keyring{settings: variablesOfAWS(), wait: cmp.Or(c.Renewal, 2*time.Minute)}}
+	client := &Client{config: c, server: "Amazon S3", scheme: "https", keys: keyring{settings: variablesOfAWS(), wait: cmp.Or(c.Renewal, 2*time.Minute)}}
 	style := addressingStyle()
 	client.s3 = s3.NewFromConfig(loaded, withoutExtras, func(o *s3.Options) {
 		client.virtual = o.BaseEndpoint != nil && style == "virtual"
@@ -93,7 +94,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
 			return nil, failure.Usagef("the S3 endpoint is not of the form https://host[:port]: correct AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or the profile's endpoint_url")
 		}
-		client.server = "the S3 server " + u.Host
+		client.server, client.scheme = "the S3 server "+u.Host, u.Scheme
 	}
 	return client, nil
 }
@@ -139,7 +140,7 @@ func (c *Client) do(ctx context.Context, verb string, at Address, request func(a
 			patience = min(patience, renewal).Round(time.Second)
 		}
 		if left <= 0 {
-			return fmt.Errorf("%w: check the network, and that AWS_ENDPOINT_URL names the right server", err)
+			return fmt.Errorf("%w: %s", err, cmp.Or(own.remedy, "check the network, and that AWS_ENDPOINT_URL names the right server"))
 		}
 		if c.config.Trouble != nil && c.reached.Load() && pause >= time.Second/2 && !c.troubled.Swap(true) {
 			c.config.Trouble(fmt.Errorf("%w; trying again for %v", err, patience))

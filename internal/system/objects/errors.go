@@ -33,6 +33,8 @@ var (
 type Error struct {
 	Kind error // one of the variables above
 	text string
+	// remedy is for an outage that a proxy causes. The error gets it when the patience ends.
+	remedy string
 	// lapsed says that the credentials are of no use, but that their source may give new ones.
 	lapsed bool
 }
@@ -98,6 +100,12 @@ func (c *Client) explain(err error, verb string, at Address, keys *lease, expire
 		return own
 	}
 	a := answerOf(err)
+	if a.status == http.StatusProxyAuthRequired { // to a request without TLS, which needs no tunnel
+		err = download.ProxyRefusal(a.status)
+	}
+	if download.RefusedByProxy(err) {
+		return fail(ErrRefused, at, "%s cannot be reached (%v): %s", c.server, cause(err), download.Remedy(err, c.scheme))
+	}
 	switch a.code {
 	case "NoSuchBucket":
 		return fail(ErrNoBucket, Address{Bucket: at.Bucket}, "%s has no bucket %q: check its name and AWS_ENDPOINT_URL, or create it", c.server, at.Bucket)
@@ -125,11 +133,13 @@ func (c *Client) explain(err error, verb string, at Address, keys *lease, expire
 	case a.status >= http.StatusMultipleChoices:
 		return fail(ErrRefused, at, "%s refuses to %s this (%s): check the address, and that AWS_ENDPOINT_URL names the server's S3 port", c.server, verb, a.code)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return fail(ErrRefused, at, "the certificate of %s is not trusted (%v): name its authority's file in AWS_CA_BUNDLE", c.server, cause(err))
+		return fail(ErrRefused, at, "the certificate of %s is not trusted (%v): %s", c.server, cause(err), download.CertificateRemedy(err, certificatesVariable()))
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fail(ErrRefused, at, "%s does not use TLS: begin AWS_ENDPOINT_URL with http://", c.server)
 	}
-	return fail(ErrUnreachable, Address{Bucket: at.Bucket}, "%s does not answer (%v)", c.server, cause(err))
+	silence := fail(ErrUnreachable, Address{Bucket: at.Bucket}, "%s does not answer (%v)", c.server, cause(err))
+	silence.remedy = download.Remedy(err, c.scheme)
+	return silence
 }
 
 // explainCredentials gives the remedy that fits the source of refused credentials.

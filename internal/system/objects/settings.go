@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/smithy-go/logging"
 
+	"convoy/internal/system/download"
 	"convoy/internal/system/failure"
 )
 
@@ -29,6 +30,7 @@ func load(ctx context.Context) (aws.Config, error) {
 		config.WithLogger(logging.Nop{}), config.WithDefaultRegion(defaultRegion),
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 			t.MaxIdleConns, t.MaxIdleConnsPerHost = connections, connections
+			t.OnProxyConnectResponse = download.CheckTunnel
 		})),
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }), // keyring needs their true end
 	}
@@ -47,6 +49,15 @@ func load(ctx context.Context) (aws.Config, error) {
 		return loaded, failure.Usagef("read the settings for S3: %v: check the AWS_* variables and ~/.aws/config", err)
 	}
 	return loaded, nil
+}
+
+// certificatesVariable returns the variable that names the trusted certificate authorities. If AWS_CA_BUNDLE is
+// set, the SDK trusts no others.
+func certificatesVariable() string {
+	if os.Getenv("AWS_CA_BUNDLE") != "" {
+		return "AWS_CA_BUNDLE"
+	}
+	return download.CertificatesVariable
 }
 
 // variablesOfAWS returns all AWS_* variables, for comparison.

@@ -11,6 +11,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/data"
 	"convoy/internal/data/formats"
+	"convoy/internal/prepare"
 	"convoy/job"
 	"convoy/nn"
 	"convoy/weights"
@@ -82,6 +83,7 @@ var argumentKinds = map[string]string{
 	"job diff A":                 "JOB|SWEEP|RUN",
 	"job diff B":                 "JOB|SWEEP|RUN",
 	"keys revoke NAME":           "HOLDER",
+	"model fetch NAME":           anyOf(prepare.FetchableModels()...),
 }
 
 // namesOfKind has the functions that list names. The shell completes other kinds as paths.

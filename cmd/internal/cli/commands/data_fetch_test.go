@@ -97,7 +97,7 @@ func TestDataFetchErrors(t *testing.T) {
 		want []string
 	}{
 		"unknown":     {[]string{"fashion-mnits"}, []string{"did you mean fashion-mnist?", "--data-dir"}},
-		"unreachable": {[]string{"fashion-mnist", "--mirror", gone}, []string{"refused", "`coordinator data fetch fashion-mnist --mirror " + gone + "`", "HTTPS_PROXY", host}},
+		"unreachable": {[]string{"fashion-mnist", "--mirror", gone}, []string{"refused", "`coordinator data fetch fashion-mnist --mirror " + gone + "`", "HTTP_PROXY", host}},
 		"no address":  {[]string{"fashion-mnist", "--mirror", "/srv"}, []string{`mirror "/srv"`, "https://"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -177,6 +177,7 @@ func withPinnedLeNet(t *testing.T) {
 	zoo.All = slices.Clone(all)
 	m := &zoo.All[slices.IndexFunc(all, func(m zoo.Model) bool { return m.Name == "lenet-bn" })]
 	m.Names.Timm, m.Pretrained = "small", zoo.Pin{Repository: "org/net", Commit: hubtest.Commit, SHA256: fmt.Sprintf("%x", sha256.Sum256(values))}
+	m.Pretrained.Input = "input.resize=32 input.fit=crop input.crop_pct=0.9 input.filter=bicubic input.normalize=custom input.mean=[0.5,0.5,0.5] input.std=[0.25,0.25,0.25]"
 }
 
 // flagsByKey returns the flags that set keys.

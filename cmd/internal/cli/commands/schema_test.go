@@ -55,7 +55,7 @@ var outputs = map[string]any{
 	"token-create": clustercmd.CreatedTokenJSON{}, "login": clustercmd.LoginJSON{}, "logout": clustercmd.LogoutJSON{},
 	"keys-add": []clustercmd.AddedKeyJSON{}, "keys-init": clustercmd.AuthorityJSON{}, "keys-list keys-revoke": []clustercmd.KeyJSON{},
 	"model-calibrate": evaluate.Calibration{}, "model-compare": evaluate.ModelComparisonJSON{},
-	"model-eval": evaluate.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-list": []scoring.Summary{},
+	"model-eval": evaluate.EvaluationJSON{}, "model-export": modelcmd.ExportJSON{}, "model-fetch": []modelcmd.FetchedWeightsJSON{}, "model-list": []scoring.Summary{},
 	"model-embed": modelcmd.EmbeddingsJSON{}, "model-explain": modelcmd.ExplanationJSON{}, "model-predict-file": modelcmd.PredictionsFileJSON{},
 	"model-predict-line": modelcmd.PredictionJSON{}, "model-predict-unread": modelcmd.UnreadJSON{},
 	"model-predict": []modelcmd.PredictionJSON{}, "model-summary": scoring.Summary{}, "train": runs.Result{}, "webhook": follow.EndJSON{},

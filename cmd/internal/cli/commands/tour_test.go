@@ -23,6 +23,7 @@ import (
 	"convoy/cmd/internal/cli/page"
 	"convoy/internal/lab"
 	"convoy/internal/lab/chaos"
+	"convoy/internal/test/hubtest"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 	"convoy/internal/text/layout"
@@ -237,6 +238,8 @@ func (t tour) folders(c *clustertest.Cluster) {
 		"bench step --batch 8 --seconds 0.001 --layer-times", "bench infer --model lenet --seconds 0.001", "bench kernels --model lenet --batch 2 --seconds 0.001",
 		"bench cores --model lenet --batch 16 --threads 2,8 --seconds 0.001 --plot cores.svg")
 	t.both(1, "job diff "+run+" runs/a-long-name-for-one-experiment-1")
+	hubtest.Start(t.T, "org/net", map[string][]byte{"model.safetensors": []byte("weights")})
+	t.both(0, "model fetch org/net")
 	t.fails(2, "bad_input", "train --no-such-flag")
 	t.completes(c, "job diff runs/", run)
 	t.completes(c, "model features "+run+" --layer ", "Flatten")

@@ -50,7 +50,7 @@ func withTinyBackbones(t *testing.T) *hubtest.Server {
 			}
 		}
 		files["model.safetensors"] = randomWeights(t, m.Layers(1000))
-		m.Pretrained = zoo.Pin{Repository: "org/" + name, Commit: hubtest.Commit, SHA256: fmt.Sprintf("%x", sha256.Sum256(files["model.safetensors"]))}
+		m.Pretrained = zoo.Pin{Repository: "org/" + name, Commit: hubtest.Commit, Input: m.Pretrained.Input, SHA256: fmt.Sprintf("%x", sha256.Sum256(files["model.safetensors"]))}
 		return hubtest.Start(t, m.Pretrained.Repository, files)
 	}
 	const imageNet = `[0.485, 0.456, 0.406], "%sstd": [0.229, 0.224, 0.225]`

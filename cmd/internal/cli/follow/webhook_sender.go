@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"convoy/internal/system/download"
 	"convoy/internal/system/sleep"
 )
 
@@ -53,7 +53,9 @@ func newWebhookSender(address string, secret []byte) (*webhookSender, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("want a URL such as https://chat.example.org/hooks/TOKEN")
 	}
-	return &webhookSender{u, secret, &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}}, nil
+	return &webhookSender{u, secret, &http.Transport{
+		Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: download.CheckTunnel, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+	}}, nil
 }
 
 // webhookRetries says how long Send tries. The pauses begin at a second and double.
@@ -68,7 +70,8 @@ func (s *webhookSender) Send(ctx context.Context, id string, body []byte, r webh
 	for attempt, pause := 1, time.Second; ; attempt, pause = attempt+1, min(2*pause, r.MaxPause) {
 		err := s.post(ctx, id, body)
 		var answer refusal
-		if err == nil || attempt >= r.Attempts || ctx.Err() != nil || errors.As(err, &answer) && answer.final() {
+		isFinal := errors.As(err, &answer) && answer.final() || download.RefusedByProxy(err)
+		if err == nil || attempt >= r.Attempts || ctx.Err() != nil || isFinal {
 			return err
 		}
 		if r.Failed != nil {
@@ -104,6 +107,9 @@ func (s *webhookSender) post(ctx context.Context, id string, body []byte) error 
 	if answer.StatusCode/100 == 2 {
 		return nil
 	}
+	if answer.StatusCode == http.StatusProxyAuthRequired { // to a request without TLS, which needs no tunnel
+		return s.unreachable(download.ProxyRefusal(answer.StatusCode))
+	}
 	seconds, _ := strconv.ParseUint(answer.Header.Get("Retry-After"), 10, 16) // 0 without a number
 	return refusal{s.url.Host, answer.StatusCode, time.Duration(seconds) * time.Second}
 }
@@ -117,16 +123,15 @@ func sign(secret []byte, id, timestamp string, body []byte) string {
 // unreachable passes on only errors that cannot quote the request.
 func (s *webhookSender) unreachable(err error) error {
 	var network *net.OpError
-	var certificate *tls.CertificateVerificationError
-	switch {
+	switch remedy := download.Remedy(err, s.url.Scheme); {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s does not answer within %v: check the receiver", s.url.Host, attemptLimit)
+	case remedy != "": // the error is about a certificate or the proxy
+		return fmt.Errorf("%s: %w: %s", s.url.Host, err, remedy)
 	case errors.As(err, &network):
 		return fmt.Errorf("%w: check the URL and the receiver", network)
-	case errors.As(err, &certificate):
-		return fmt.Errorf("%s: %w: make this machine trust the certificate, or name its authority's file in SSL_CERT_FILE", s.url.Host, certificate)
 	}
 	return fmt.Errorf("%s gives no answer in %s: check the URL and the receiver", s.url.Host, strings.ToUpper(s.url.Scheme))
 }

@@ -153,9 +153,9 @@ func FetchInto(c *cobra.Command, set fetch.Set, dir string, f FetchFlags) (fetch
 	if c.Context().Err() != nil {
 		return fetch.Got{}, failure.Interruptedf("interrupted: the part of %s that arrived is kept: continue with `%s`", set.Name, again)
 	}
-	if errors.As(err, new(fetch.Unreachable)) {
-		return fetch.Got{}, failure.Unreachablef("data set %q: %w: check the network and run `%s` again; behind a firewall set HTTPS_PROXY, name a copy with --mirror, or copy the files from %s to %s yourself",
-			set.Name, err, again, set.Hosts[0], dir)
+	if failed, is := errors.AsType[fetch.Unreachable](err); is {
+		return fetch.Got{}, failure.Unreachablef("data set %q: %w: %s; continue with `%s`, name a copy with --mirror, or copy the files from %s to %s yourself",
+			set.Name, err, failed.Remedy, again, set.Hosts[0], dir)
 	}
 	if err != nil {
 		return fetch.Got{}, fmt.Errorf("data set %q: %w", set.Name, err)

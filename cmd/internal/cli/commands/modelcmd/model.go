@@ -45,7 +45,7 @@ They compute on this machine, and connect to a cluster only to download from a
 job that you name.`)
 	help.AddCommands(c, "Prediction", predictCommand(), serveCommand(), exportCommand(), embedCommand())
 	help.AddCommands(c, "Evaluation", evalCommand(), compareCommand(), calibrateCommand(), explainCommand(), featuresCommand())
-	help.AddCommands(c, "Architecture", listCommand(), summaryCommand())
+	help.AddCommands(c, "Architecture", listCommand(), summaryCommand(), fetchCommand())
 	return c
 }
 

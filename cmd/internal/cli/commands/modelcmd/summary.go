@@ -174,7 +174,7 @@ func (s *summaryFlags) model(c *cobra.Command, name string) (models.Model, error
 		if r, err = s.recipe(c, name); err == nil {
 			err = failure.Usage(s.adopt(c.Flags(), r))
 		}
-		if _, absent := os.Stat(name); err != nil && absent != nil && !c.Flags().Changed("addr") { // most likely a mistyped model
+		if _, absent := os.Stat(name); err != nil && absent != nil && !c.Flags().Changed("addr") && !errors.Is(err, failure.ErrUnreachable) { // most likely a mistyped model
 			err = errors.Join(unknown, failure.Usagef("it is not a run or a job either: %v", err))
 		}
 		if err != nil {
