@@ -17,7 +17,17 @@ func (Branches) typeName() string  { return "branches" }
 func (Branches) isCompositeLayer() {}
 
 func (l Branches) buildOp(b *opBuilder, in Shape) (operator, error) {
-	return l.buildBranches(b, in, func(i int, bind func() error) error { return b.withNameScope(strconv.Itoa(i), bind) })
+	return l.buildBlock(b, in, Concat{})
+}
+
+// buildBlock builds the numbered branches, and lists their concatenated output
+// in the model summary as the layer shown.
+func (l Branches) buildBlock(b *opBuilder, in Shape, shown Layer) (operator, error) {
+	op, err := l.buildBranches(b, in, func(i int, bind func() error) error { return b.withNameScope(strconv.Itoa(i), bind) })
+	if err == nil {
+		b.addToSummary(shown, Info{Out: op.outShape(), Algorithm: algorithmFused})
+	}
+	return op, err
 }
 
 // unnumberedBranches is like Branches, but does not prefix layer names with the

@@ -49,5 +49,5 @@ func (l Inception) branches() Branches {
 
 func (l Inception) withDefaultInit(i Init) Layer { return l.branches().withDefaultInit(i) }
 func (l Inception) buildOp(b *opBuilder, in Shape) (operator, error) {
-	return l.branches().buildOp(b, in)
+	return l.branches().buildBlock(b, in, l)
 }

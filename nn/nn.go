@@ -74,6 +74,9 @@ type Info struct {
 	// 3×3".
 	Layer string
 	Out   Shape
+	// Depth is the number of blocks around the layer that have an entry of
+	// their own, such as residual blocks. That entry follows the block's layers.
+	Depth int
 	// Params is the number of the layer's parameters, not counting running
 	// statistics.
 	Params int

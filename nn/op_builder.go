@@ -140,7 +140,8 @@ func (b *opBuilder) withNameScope(name string, f func() error) error {
 }
 
 // A compositeLayer is a layer that consists of other layers, such as a residual
-// block. The model summary lists its inner layers instead.
+// block. The model summary lists its inner layers. If it adds, multiplies or
+// concatenates their outputs, an entry for the block's own output follows them.
 type compositeLayer interface{ isCompositeLayer() }
 
 // buildNode builds the operator of layer l for inputs of shape in, and wraps it
@@ -160,6 +161,10 @@ func (b *opBuilder) buildNode(l Layer, in Shape) (*opNode, error) {
 	if !isComposite {
 		info = b.addOpToSummary(l, op, b.numParams-before.numParams-(b.numRunningStatElements-before.numRunningStatElements))
 		b.needsInputGrad = b.needsInputGrad || requiresGrad
+	} else if own := b.layerSummaries[len(before.layerSummaries):]; own[len(own)-1].Name == info.Name {
+		for _, inner := range own[:len(own)-1] {
+			inner.Depth++
+		}
 	}
 	_, isAuxiliary := l.(Auxiliary)
 	hasWeights := slices.ContainsFunc(b.tensors[len(before.tensors):], func(p tensorWithInit) bool { return p.Role == gradient.Weight })

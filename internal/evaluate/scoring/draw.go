@@ -2,7 +2,6 @@ package scoring
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -30,7 +29,7 @@ func (t *Network) FeatureGrid(pool *kernels.Pool, name string, input []float32, 
 	g := picture.Grid{
 		Title: t.title(layer),
 		Lines: []string{
-			fmt.Sprintf("%s on %s, output %d×%d×%d, values %.4g to %.4g", t.Recipe.Model, filepath.Base(name), c, h, w, least, greatest),
+			fmt.Sprintf("%s on %s, output %d×%d×%d, values %.4g to %.4g", t.Recipe.Model, name, c, h, w, least, greatest),
 			legend(size == 1, least, greatest),
 		},
 	}
@@ -55,7 +54,7 @@ func (t *Network) title(layer string) string {
 			return fmt.Sprintf("layer %s: %s", l.Name, l.Layer)
 		}
 	}
-	return "layer " + layer // the joined output of branches is not in the summary
+	return "layer " + layer // it names a group of layers
 }
 
 // legend explains black and white.

@@ -219,3 +219,14 @@ func (t *Network) blocks(ctx context.Context, pool *kernels.Pool, s selection, l
 	}
 	return nil
 }
+
+// InputAt returns the network's input for an example of a set, as in an evaluation, and the example's stored label.
+func (t *Network) InputAt(pool *kernels.Pool, set *core.Set, at Position) (input []float32, label int, err error) {
+	p, err := t.preparation()
+	if err != nil {
+		return nil, 0, err
+	}
+	input, labels := make([]float32, p.Len()), make([]int32, 1)
+	t.prepare(pool, p, selection{set: set}.of([]Position{at}), 0, input, labels)
+	return input, int(labels[0]), set.Err()
+}

@@ -56,6 +56,7 @@ type LayerSummary struct {
 	Name           string `json:"name"`
 	Type           string `json:"type"`
 	Layer          string `json:"description"` // with its settings
+	Depth          int    `json:"depth"`       // the number of blocks around it; a block's own entry follows its layers
 	Output         [3]int `json:"output"`      // channels, height, width
 	Params         int    `json:"params"`
 	FixedParams    int    `json:"fixed_params"`
@@ -111,7 +112,7 @@ func Summarize(m models.Model, o SummaryOptions) (Summary, error) {
 		}
 		s.FixedParams += l.Fixed
 		s.Layers = append(s.Layers, LayerSummary{
-			l.Name, l.Type, l.Layer, dims(l.Out), l.Params, l.Fixed, l.MACs, l.ReceptiveField, l.Stride, l.Algorithm, activations,
+			l.Name, l.Type, l.Layer, l.Depth, dims(l.Out), l.Params, l.Fixed, l.MACs, l.ReceptiveField, l.Stride, l.Algorithm, activations,
 		})
 	}
 	if o.Plan {

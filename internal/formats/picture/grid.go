@@ -3,6 +3,7 @@ package picture
 import (
 	"image"
 	"image/color"
+	"image/draw"
 	"math"
 )
 
@@ -44,6 +45,29 @@ func (g Grid) Draw() (*image.RGBA, error) {
 		y := l.top + i/l.columns*l.cell.Y
 		p.frame(t.Image, x, y, l.scale)
 		p.write(p.label, pale, middle, x+l.tile.X/2, y+l.tile.Y+labelSize+2, t.Label)
+	}
+	return p.img, nil
+}
+
+// Stack draws several grids, one below the other.
+func Stack(grids []Grid) (*image.RGBA, error) {
+	width, height := 0, 0
+	for _, g := range grids {
+		l := g.layout()
+		width, height = max(width, l.width), height+l.height
+	}
+	p, err := newPen(width, height)
+	if err != nil {
+		return nil, err
+	}
+	top := 0
+	for _, g := range grids {
+		part, err := g.Draw()
+		if err != nil {
+			return nil, err
+		}
+		draw.Draw(p.img, part.Bounds().Add(image.Pt(0, top)), part, image.Point{}, draw.Src)
+		top += part.Bounds().Dy()
 	}
 	return p.img, nil
 }

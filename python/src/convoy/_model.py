@@ -223,7 +223,10 @@ class Model:
         return self._draw("model explain", image, flags)
 
     def features(self, image: Image | None = None, **flags: Any) -> Picture:
-        """Draws the feature maps of `layer`, or with `filters=True` the first kernels, as `model features` does."""
+        """Draws the feature maps of `layer`, or with `filters=True` the first kernels, as `model features` does.
+
+        `index` takes a test image of the data set instead of `image`.
+        """
         return self._draw("model features", image, flags)
 
     def _draw(self, command: str, image: Image | None, flags: Mapping[str, Any]) -> Picture:

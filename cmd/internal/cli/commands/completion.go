@@ -35,7 +35,7 @@ var flagKinds = map[string]string{
 	"data-dir":   "DIR",
 	"fit":        anyOf(job.FitCrop, job.FitPad, job.FitSquash),
 	"freeze":     "LAYER|" + nn.Backbone + ",",
-	"layer":      "LAYER",
+	"layer":      "LAYER,",
 	"log-format": "auto|console|json",
 	"log-level":  "debug|info|warn|error",
 	"mode":       "strong|weak",

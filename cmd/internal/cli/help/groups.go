@@ -66,6 +66,17 @@ func (g Group) Add(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
+// Hide keeps flags out of the help of a command that accepts them, but has little or no use for them. They may be
+// its parent's. It panics if one of them is not defined.
+func Hide(c *cobra.Command, names ...string) {
+	for _, name := range names {
+		if c.Flags().Lookup(name) == nil { // the other subcommands share the parent's flag
+			c.Flags().AddFlag(new(*c.Flag(name)))
+		}
+		c.Flags().Lookup(name).Hidden = true
+	}
+}
+
 func groupOf(f *pflag.Flag) Group { return Group(strings.Join(f.Annotations[groupAnnotation], "")) }
 
 func (g Group) heading() string {

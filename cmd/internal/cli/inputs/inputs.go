@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -87,6 +88,15 @@ func (d *DataFlags) Flags(c *cobra.Command, unset string) {
 	help.Data.Add(c.Flags(), "data", "data-dir", "background")
 	SkipBrokenFlag(c, &d.SkipBroken)
 	ReadingFlags(c, d.Reading.Fields())
+}
+
+// HideReading is for a command that takes from the set only facts about its model, such as the names of the classes.
+// Its help leaves out the flags that say how to read the set, except for some that it also applies to other images.
+// The hidden flags work, so that the offers in an error about the set do.
+func (d *DataFlags) HideReading(c *cobra.Command, except ...string) {
+	names := lists.Map(d.Reading.Fields(), func(f reading.Field) string { return f.Flag })
+	names = append(names, "data-dir", "skip-broken", "background")
+	help.Hide(c, slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })...)
 }
 
 // SkipBrokenFlag adds --skip-broken to a command that reads a set without a job file.

@@ -29,11 +29,15 @@ func Command() *cobra.Command {
 remove coordinators while jobs run. To replace a coordinator, add the new one,
 wait until it is a Raft voter, and remove the old one. `+"`up`"+` starts a whole
 cluster on this machine.`)
-	help.AddCommands(c, "Everyday", upCommand(&r), statusCommand(&r), drainCommand(&r), undrainCommand(&r))
+	up, restore, recovery := upCommand(&r), restoreCommand(), recoverCommand()
+	help.AddCommands(c, "Everyday", up, statusCommand(&r), drainCommand(&r), undrainCommand(&r))
 	help.AddCommands(c, "Membership", addCommand(&r), removeCommand(&r), transferCommand(&r), EvictCommand(&r))
-	help.AddCommands(c, "Storage and recovery", retentionCommand(&r), backupCommand(&r), restoreCommand(), recoverCommand())
+	help.AddCommands(c, "Storage and recovery", retentionCommand(&r), backupCommand(&r), restore, recovery)
 	help.Common(c)
 	r.Flags(c, client.DefaultTimeout)
+	help.Hide(up, "timeout", "tls")
+	help.Hide(restore, "addr", "timeout", "tls")
+	help.Hide(recovery, "addr", "timeout", "tls")
 	return c
 }
 

@@ -57,6 +57,7 @@ and the exit code is 2.` + resumeHelp + networkHelp,
 	f.out.Flag(c, ".npy file to write")
 	outfile.Flag(c)
 	help.Common(c, "out", "best", "threads")
+	help.Hide(c, "class-names")
 	return c
 }
 

@@ -66,6 +66,7 @@ To export other weights, name the file of their checkpoint.` + networkHelp,
 	f.out.Flag(c, "file to write, or folder/")
 	outfile.Flag(c)
 	f.flags(c)
+	f.data.HideReading(c)
 	help.Common(c, "out", "format", "with-preprocessing", "best")
 	return c
 }

@@ -35,6 +35,8 @@ type imageFlags struct {
 
 func (f *imageFlags) flags(c *cobra.Command) {
 	f.networkFlags.flags(c)
+	f.data.HideReading(c, "background", "intensity", "bands")
+	help.Images.Add(c.Flags(), "background", "intensity", "bands")
 	c.Flags().BoolVar(&f.options.Invert, "invert", false, "invert the image, swapping light and dark")
 	c.Flags().BoolVar(&f.options.AsIs, "as-is", false, "do not crop and centre a digit; for the model of a script, say that the images have passed its own transform")
 	c.Flags().IntVar(&f.options.Threads, "threads", 0, "number of compute threads (default: one for each core)")

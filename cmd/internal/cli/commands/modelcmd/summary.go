@@ -94,14 +94,17 @@ job's network is shown for that job's data. For a sweep, its winning trial is
 used. The name of a built-in model always means that model.
 
 Each line has the shape of the output (channels × height × width), the
-parameters, and the multiply-adds for one example (MACS). The other columns
-appear if the terminal has room, and always with -o wide. The receptive field
-is the side of the square of input pixels that one output value depends on. The
-cumulative stride is the product of all strides up to the layer. ACTIVATIONS is
-the memory of the output, for one example or for --batch examples. A layer whose
-algorithm is "fused" is computed together with the previous one and has no
-output in memory. With --batch the command also shows the memory that training
-takes.
+parameters, and the multiply-adds for one example (MACS). The layers inside an
+Inception, residual or dense block are indented, and the line after them has
+the block's output.
+
+The other columns appear if the terminal has room, and always with -o wide. The
+receptive field is the side of the square of input pixels that one output value
+depends on. The cumulative stride is the product of all strides up to the layer.
+ACTIVATIONS is the memory of the output, for one example or for --batch
+examples. A layer whose algorithm is "fused" is computed together with the
+previous one and has no output in memory. With --batch the command also shows
+the memory that training takes.
 
 --plan adds the operators that run in training and in inference, for a network
 without frozen layers. Each line has the layers that one operator computes, its
@@ -281,7 +284,7 @@ func printSummary(w io.Writer, s scoring.Summary, kind target.Kind) error {
 	for _, l := range s.Layers {
 		total += l.Activations
 		rows = append(rows, []string{
-			l.Name, l.Layer, shapeOf(l.Output), parameters(l.Params, l.FixedParams), text.Grouped(l.MACs),
+			l.Name, strings.Repeat("· ", l.Depth) + l.Layer, shapeOf(l.Output), parameters(l.Params, l.FixedParams), text.Grouped(l.MACs),
 			strconv.Itoa(l.ReceptiveField), strconv.Itoa(l.Stride), l.Algorithm, sizeCell(examples * l.Activations),
 		})
 	}
