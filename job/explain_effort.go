@@ -20,7 +20,7 @@ func (f File) idleEffort() notice.Notice {
 	for lowest > 0 && f.recipeWithEffort(lowest-1, facts) == own {
 		lowest--
 	}
-	if lowest == f.Effort {
+	if lowest == f.Effort || f.Effort == 1 && f.choosesNetwork() { // the fast network has no lower effort
 		return notice.Notice{}
 	}
 	if f.recipeWithEffort(f.Effort, f.Facts()) != f.Recipe(facts.data()).Hash() { // a program has changed the job after Parse
@@ -55,6 +55,6 @@ func (f File) recipeWithEffort(effort int, facts Facts) digest.Sum {
 	}
 	maps.Copy(trainable, facts.Trainable)
 	facts.Trainable = trainable
-	other, _, _ := Resolve(typed, facts) // the effort causes no error
+	other, _, _ := Resolve(typed.withoutFacts(), facts) // the effort causes no error
 	return other.Recipe(facts.data()).Hash()
 }

@@ -15,6 +15,8 @@ type Facts struct {
 	// Pending has the facts that the caller can still gather. Resolve stops at the first rule that needs one.
 	Pending jobfacts.Need
 
+	// SetKind says whether the data set has the user's own images. Without it, the rules go by the set's name.
+	SetKind jobfacts.SetKind
 	// Choice is the network that has won the comparison for a job whose model is auto.
 	Choice *jobfacts.Choice
 

@@ -8,7 +8,6 @@ import (
 
 	"convoy/internal/lists"
 	"convoy/internal/target"
-	"convoy/internal/zoo"
 )
 
 // shared has the fields that File and Recipe both get from one declaration. A new key of the
@@ -54,8 +53,8 @@ type shared struct {
 var keys = []key{
 	textKey("name", func(f *File) *string { return &f.Name }, checkName, "Name of the job, made of lower-case letters, digits, dots, dashes and underscores.").or("the model's name").
 		when(always),
-	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width. auto compares a few networks on the training images, and the resolved job has the winner in its place.").or("required, unless model.layers, effort or pretrained weights define the network").
-		when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train, or auto to choose one from the data (default lenet-relu)"),
+	textKey("model.name", func(f *File) *string { return &f.Model }, checkModel, "Built-in architecture, such as resnet18, or vgg11/4 for a quarter of the width. auto compares a few networks on the training images, and the resolved job has the winner in its place.").or("auto on your own images; a teaching set requires it, unless model.layers, effort or pretrained weights define the network").
+		when(func(f *File) bool { return len(f.Layers) == 0 }).groupFlag("name", "network to train, or auto to choose one from the data (default auto; lenet-relu on a teaching set)"),
 	boolKey("model.auxiliary", func(f *File) *bool { return &f.Auxiliary }, "Also trains the model's auxiliary classifiers.").
 		when(hasModelSettings).flag("auxiliary", "bool", "train the model's auxiliary classifiers too"),
 	choiceKey("model.init", func(f *File) *string { return &f.Init }, inits, ownOr(inits), "Weight initialisation. auto uses the model's own method if it has one, otherwise Xavier.").or(byModel(InitAuto)).
@@ -182,7 +181,7 @@ var keys = []key{
 	floatKey("augment.cutmix", func(f *File) *float32 { return &f.Augment.Cutmix }, alpha, "CutMix pastes a box of one example into another. The value is α of the Beta distribution, such as 1."),
 	transformsKey("Ordered steps that change the stored image, like Compose in torchvision. Their result is fitted only if it lacks the input's size. The other augment keys apply after them.").
 		or("none").example("[{type: vertical_flip}]"),
-	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and without a model also the network and the input size. For the model auto it sets the budget, and is at least 1. Each level takes longer than the one before, often several times as long. Keys that you set keep their values. The resolved job has the chosen values in place of this key. 0 disables it.").
+	wholeKey("effort", func(f *File) *int { return &f.Effort }, 0, MaxEffort, "Chooses the optimizer, learning rates, epochs, augmentation and test-time views, and for a job from scratch without a model also the network and the input size. For the model auto it sets the budget, and is at least 1. Each level takes longer than the one before, often several times as long. Keys that you set keep their values. The resolved job has the chosen values in place of this key. 0 disables it.").
 		when(never).flag("effort", "n", "choose a recipe, and without --model a network: 1 is quick, and 4 is the most accurate and the slowest"),
 	wholeKey("epochs", func(f *File) *int { return &f.Epochs }, 1, maxCount, "Number of passes over the training split.").or("3; when fine-tuning 3 to 14, depending on the data set's size").
 		when(always).flag("epochs", "n", "number of epochs (default 3, or 3 to 14 when fine-tuning)"),
@@ -389,8 +388,8 @@ var keys = []key{
 		given(someStart),
 	pathKey("model.weights", func(f *File) *string { return &f.Weights.From }, checkWeightsFrom, "Pretrained weights for transfer learning: a file, a folder, a cluster's job, or ORG/NAME[@REVISION] on Hugging Face. Their config.json, if any, sets the architecture and preprocessing.").
 		given(someLoaded).flag("weights", "source", "start from the weights in a .safetensors or .pt file, a folder, a cluster's job, or ORG/NAME on Hugging Face"),
-	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them.").
-		when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "fine-tune published weights (default model "+zoo.DefaultPretrainedModel+")"),
+	boolKey("model.pretrained", func(f *File) *bool { return &f.Pretrained }, "Downloads the model's pretrained weights, at a pinned revision, and fine-tunes them. false trains from scratch and downloads nothing. The model auto then is the fast network of the effort, and with true it compares only pretrained networks.").or("on your own images, true if the model has such weights; on a teaching set, false").
+		when(func(f *File) bool { return f.Pretrained && f.Weights.From == "" }).given("model=resnet18").flag("pretrained", "bool", "fine-tune published weights, as is the default on your own images; --pretrained=false trains from scratch and downloads nothing"),
 	textKey("model.weights_key", func(f *File) *string { return &f.Weights.Key }, checkWeightsKey, "Key or prefix of the state dict to load, if the weights file has several.").or("the EMA weights, otherwise the only state dict that fits").
 		when(func(f *File) bool { return f.Weights.From != "" && f.Weights.Key != "" }).given("model.weights=net").flag("weights-key", "key", "state dict to load if the weights file has several, such as teacher"),
 	boolKey("model.weights_partial", func(f *File) *bool { return &f.Weights.Partial }, "Accepts weights that cover only part of the backbone. The other layers are initialised randomly.").

@@ -78,6 +78,8 @@ type origins struct {
 	splits  bool // it has the settings of a data folder, and no override has replaced them
 	example bool // there is no file, and the overrides change the job of ParseOverrides
 
+	start start
+
 	// The rules store here what they have taken from their facts. So a resolved job can be resolved again for
 	// another data set without those facts, as the job of a fold is.
 	inherited       *Recipe // of the run whose network and input the job has taken, or nil
@@ -117,7 +119,8 @@ func (o *origins) without(keys ...string) *origins {
 func (o *origins) override(path, text string) *origins {
 	n := o.clone()
 	if short := shorthands[path]; short != "" && !strings.Contains(text, "{") {
-		maps.DeleteFunc(n.at, func(key, _ string) bool { return strings.HasPrefix(key, path+".") })
+		// Another model must not make a job download the weights that it has declined.
+		maps.DeleteFunc(n.at, func(key, _ string) bool { return strings.HasPrefix(key, path+".") && key != "model.pretrained" })
 		n.at[short], n.overridden[short] = text, true
 	}
 	n.at[path], n.overridden[path] = text, true

@@ -10,7 +10,7 @@ import (
 )
 
 // ParseOverrides is Parse without a file: it applies the overrides to a job that trains lenet-relu
-// on digits. Published weights replace that model by their own.
+// on digits. Published weights replace that model by their own, and the user's own images by the model auto.
 func ParseOverrides(overrides ...string) (File, error) {
 	f := unread("command line")
 	f.setModel("lenet-relu", nil)

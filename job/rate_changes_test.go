@@ -105,7 +105,7 @@ func TestTheLongestRecordOfALoopIsRead(t *testing.T) {
 	}
 	text, recipe := file.YAML(), file.Recipe(Data{Train: 30, Test: 10}).Canonical()
 	read, err := Parse(text, "job.yaml")
-	if err != nil || len(read.Schedule.Changes) != file.MaxLoopEpochs() || !NamesNetwork(text) {
+	if err != nil || len(read.Schedule.Changes) != file.MaxLoopEpochs() {
 		t.Fatalf("%d changes are read: %v", len(read.Schedule.Changes), err)
 	}
 	if version := LogVersion(recipe, text); len(recipe) > 17*maxChangesSize || version != LoopLogVersion {

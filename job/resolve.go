@@ -23,6 +23,9 @@ import (
 func Resolve(typed File, facts Facts) (File, jobfacts.Trace, error) {
 	f := typed.draft(facts)
 	f.followRules()
+	if f.origin != nil {
+		f.change().start.final = true
+	}
 	return f.File, f.trace(), f.err
 }
 

@@ -133,7 +133,7 @@ func photoFacts(typed File) Facts {
 
 func typedJob(t *testing.T, overrides string) File {
 	t.Helper()
-	f, err := ParseOverrides(strings.Fields("data=cats " + overrides)...)
+	f, err := ParseOverrides(strings.Fields("data=cifar10 " + overrides)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestResolveIsPure(t *testing.T) {
 }
 
 func TestResolveAsksOnlyForFactsThatARuleNeeds(t *testing.T) {
-	const always = jobfacts.NeedImages | jobfacts.NeedSplits | jobfacts.NeedData | jobfacts.NeedNetwork
+	const always = jobfacts.NeedSetKind | jobfacts.NeedImages | jobfacts.NeedSplits | jobfacts.NeedData | jobfacts.NeedNetwork
 	for overrides, want := range map[string]jobfacts.Need{
 		"":                            always,
 		"effort=1":                    always | jobfacts.NeedSymmetry,

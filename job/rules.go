@@ -11,8 +11,14 @@ import (
 // A rule applies only if its facts are known. Parse knows none, so a parsed job has no default of training yet.
 // A typed key turns no rule off: it replaces one value, from which the rules may compute others.
 var rules = []rule{
+	// The user's own images get the model auto, or pinned weights: rules_own_images.go.
+	{name: "kind_of_set", reason: "teaching sets have other defaults than your own images", applies: startDependsOnData, needs: jobfacts.NeedSetKind, choose: func(*draft) {}},
+	{name: "outdated_start", reason: "the job or its data set is not what it seemed when its file was read", applies: hasOutdatedStart, choose: (*draft).forgetDefaults},
+	{name: "own_images", reason: "your own images get a network that is chosen for them", applies: lacksStart, choose: (*draft).chooseStart},
+
 	// The model auto becomes an ordinary one: rules_auto.go.
 	{name: "model_of_weights", reason: "the job's own weights decide its network", applies: hasAutoAndWeights, choose: (*draft).leaveModelToWeights},
+	{name: "model_from_scratch", reason: "without pretrained weights, auto has only the fast network", applies: hasAutoWithoutWeights, choose: (*draft).leaveModelToEffort},
 	{name: "chosen_model", reason: "this network has won the comparison on the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice},
 
 	// Defaults that need no facts: rules_general.go.

@@ -1,7 +1,7 @@
 package job
 
 import (
-	"slices"
+	"cmp"
 
 	"convoy/internal/jobfacts"
 )
@@ -12,31 +12,9 @@ import (
 // awaitsChoice reports whether the job's network has yet to be chosen.
 func (f File) awaitsChoice() bool { return f.Model == jobfacts.AutoModel }
 
-// NetworkKeys are the keys with which a job names its network. model is the short form of model.name.
-var NetworkKeys = []string{"model", "model.name", "model.layers", "model.weights"}
-
-// NamesNetwork reports whether the file of a job or a sweep gives one of NetworkKeys, or cannot be read.
-func NamesNetwork(file []byte) bool {
-	file, _ = cutChanges(file)
-	body, err := parseSource(file, "")
-	if err != nil || body == nil {
-		return err != nil
-	}
-	f, varied := unread(""), []parameter(nil)
-	if section, base, err := splitSweep(body, ""); err == nil {
-		f, varied = base, section.parameters
-	} else if f.read("", body, body) != nil {
-		return true
-	}
-	return slices.ContainsFunc(NetworkKeys, func(key string) bool {
-		isVaried := slices.ContainsFunc(varied, func(p parameter) bool { return p.path == key })
-		return isVaried || key != "model" && f.Gives(key) // the group also has keys such as model.freeze
-	})
-}
-
 func (f File) checkAuto() error {
 	if f.isRecord() {
-		return f.Errorf("model.name", "model auto chooses the keys that a job leaves out, but a run's job file gives them all: start a new job with `coordinator train FOLDER`")
+		return f.Errorf("model.name", "model auto chooses the keys that a job leaves out, but a run's job file gives them all: start a new job with `coordinator train FOLDER` or `coordinator job submit FOLDER`, or name a network and set `pretrained: false`")
 	}
 	return nil
 }
@@ -47,6 +25,17 @@ func hasAutoAndWeights(f *draft) bool {
 
 // leaveModelToWeights makes the job one that names no model, such as an update of an earlier run.
 func (f *draft) leaveModelToWeights() { f.replaceAuto("") }
+
+func hasAutoWithoutWeights(f *draft) bool {
+	return f.awaitsChoice() && f.Gives("model.pretrained") && !f.Pretrained && !f.isRecord()
+}
+
+// leaveModelToEffort makes the job one whose effort chooses a network from scratch.
+func (f *draft) leaveModelToEffort() {
+	f.replaceAuto("")
+	f.claim(OriginData, "effort")
+	f.Effort = cmp.Or(f.Effort, 1)
+}
 
 func (f *draft) replaceAuto(model string) {
 	f.origin = f.origin.without("model", "model.name")

@@ -64,7 +64,7 @@ func (f File) hasEffort() bool { return f.level() != level{} && !f.isRecord() }
 
 func (f File) checkEffort() error {
 	if f.Effort > 0 && f.isRecord() {
-		return errors.New("effort chooses the keys that a job leaves out, but a run's job file gives them all: start a new job with --data and --effort")
+		return errors.New("effort chooses the keys that a job leaves out, but a run's job file gives them all: start a new job with `coordinator train FOLDER --effort N`")
 	}
 	return nil
 }

@@ -29,7 +29,9 @@ func (f *draft) choosePinnedWeights() {
 	}
 	f.publish(&jobfacts.Published{Model: zoo.DefaultPretrainedModel})
 	if m, _ := zoo.Find(f.Model); m.Pretrained != (zoo.Pin{}) {
-		f.claim(OriginModel, "model.weights")
+		if f.claim(OriginModel, "model.weights") {
+			f.change().start.pinned = m.Pretrained.Address()
+		}
 		f.Weights.From, f.Weights.Loaded, f.Pretrained = m.Pretrained.Address(), Loaded{}, false
 	}
 }

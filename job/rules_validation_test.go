@@ -18,7 +18,7 @@ func withoutValidation(t *testing.T, f File) File {
 
 func TestTheTestSplitDecidesNothing(t *testing.T) {
 	d := Data{Name: "pets", Channels: 1, Height: 28, Width: 28, Classes: 2, Train: 900, Test: 100}
-	plain, err := ParseOverrides("data=pets")
+	plain, err := ParseOverrides("model=lenet-relu", "data=pets")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestTheTestSplitDecidesNothing(t *testing.T) {
 }
 
 func TestASweepOfARecordGetsAValidationSplit(t *testing.T) {
-	plain, err := ParseOverrides("data=pets")
+	plain, err := ParseOverrides("model=lenet-relu", "data=pets")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,16 +28,25 @@ type Job struct {
 
 // Load completes a job file for its data set, and fits a source to its network. If s is nil,
 // Load opens the path model.weights, if the file has one. A whitening layer that gets no weights
-// gets the kernels of the training images.
+// gets the kernels of the training images. Load downloads nothing, so a job that starts from its model's
+// published weights needs train.Prepare.
 func Load(f job.File, set *data.Set, s *Source) (j Job, err error) {
-	if s == nil && f.Weights.From != "" {
+	const ofProgram = "(given by a program)"
+	switch {
+	case f.HasDefaultWeights() && s == nil:
+		return j, resolve.MissingPinnedWeights(f)
+	case f.HasDefaultWeights():
+		if err := f.Set("model.weights=" + ofProgram); err != nil {
+			return j, err
+		}
+	case s == nil && f.Weights.From != "":
 		if s, err = Open(f.Weights.From); err != nil {
 			return j, f.Errorf("model.weights", "%w", err)
 		}
 	}
 	r := resolve.NewResolution(f)
 	if s != nil && f.Weights.From == "" {
-		r.Facts.WeightsAt = "(given by a program)"
+		r.Facts.WeightsAt = ofProgram
 	}
 	return Complete(&r, set, s)
 }

@@ -9,7 +9,8 @@ type Need uint
 
 // These are the facts that the resolver asks for, in the order in which it does.
 const (
-	NeedChoice Need = 1 << iota
+	NeedSetKind Need = 1 << iota
+	NeedChoice
 	NeedImages
 	NeedSplits
 	NeedTrainable

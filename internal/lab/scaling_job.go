@@ -76,7 +76,7 @@ func (j DigitsJob) file() ([]byte, error) {
 		return nil, err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "name: scaling\nmodel: {name: %s, init: auto}\ndata: {name: scaling, dir: .}\n", j.Model)
+	fmt.Fprintf(&b, "name: scaling\nmodel: {name: %s, init: auto, pretrained: false}\ndata: {name: scaling, dir: .}\n", j.Model)
 	resize := "0"
 	if in := model.Input; in.H != 28 || in.W != 28 {
 		resize = fmt.Sprintf("%dx%d", in.H, in.W)

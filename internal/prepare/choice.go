@@ -17,7 +17,6 @@ import (
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/job"
 )
 
@@ -60,15 +59,20 @@ func (p *preparation) readForChoice(ctx context.Context) error {
 	return p.run(ctx, []stage{{p.openTeacher, p.use}, {p.openData, p.use}})
 }
 
-// offerNoDownload adds a remedy to the error of a job with the model auto, if that is about weights which could not
-// be downloaded. It returns other errors, and nil, as they are.
+// offerNoDownload adds a remedy to the error of a job with the model auto or with default weights, if that is about
+// weights which could not be downloaded. It returns other errors, and nil, as they are.
 func offerNoDownload(typed job.File, err error) error {
-	if typed.Model != jobfacts.AutoModel || !errors.Is(err, failure.ErrUnreachable) {
+	needed := auto.Weights()
+	switch {
+	case !errors.Is(err, failure.ErrUnreachable):
+		return err
+	case typed.HasDefaultWeights():
+		needed = []string{typed.Weights.From}
+	case typed.Model != jobfacts.AutoModel:
 		return err
 	}
-	flags := platform.Command("--data", cmp.Or(typed.Data.Dir, typed.Data.Name), "--effort", "1")
-	return fmt.Errorf("model auto needs pretrained weights: %s. To train from scratch without a download, replace the folder or the model by `%s`. The cause: %w",
-		strings.Join(auto.Weights(), " and "), flags, err)
+	return fmt.Errorf("model %s needs pretrained weights: %s. To train from scratch without a download, add `--pretrained=false`. The cause: %w",
+		typed.Model, strings.Join(needed, " and "), err)
 }
 
 // newChooser returns the chooser for the jobs of one call.

@@ -29,10 +29,10 @@ type FetchedWeights struct {
 func (o Opener) FetchWeights(ctx context.Context, names []string) (all []FetchedWeights, err error) {
 	var addresses []string
 	for _, name := range names {
-		switch address := cmp.Or(PinOf(name), hub.NameIn(name)); {
+		switch address := cmp.Or(resolve.PinOf(name), hub.NameIn(name)); {
 		case name == jobfacts.AutoModel:
 			addresses = append(addresses, auto.Weights()...)
-		case PinOf(name) != "", hub.IsName(address) && !isNamedModel(name):
+		case resolve.PinOf(name) != "", hub.IsName(address) && !isNamedModel(name):
 			addresses = append(addresses, address)
 		default:
 			near := text.ClosestWord(name, FetchableModels())
@@ -72,7 +72,7 @@ var errInterruptedDownload = failure.Interruptedf("interrupted while the weights
 func FetchableModels() []string {
 	names := []string{jobfacts.AutoModel}
 	for _, m := range zoo.All {
-		if PinOf(m.Name) != "" {
+		if resolve.PinOf(m.Name) != "" {
 			names = append(names, m.Name)
 		}
 	}
@@ -85,7 +85,7 @@ func (o Opener) needing(names ...string) Opener {
 	o.needed = slices.Clone(o.needed)
 	for _, name := range names {
 		for _, m := range zoo.All {
-			if name == PinOf(m.Name) {
+			if name == resolve.PinOf(m.Name) {
 				name = m.Name
 			}
 		}

@@ -20,19 +20,10 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/zoo"
 	"convoy/job"
 	"convoy/models"
 	"convoy/weights"
 )
-
-// PinOf returns the address of the published weights of a named model, or "".
-func PinOf(name string) string {
-	if m, ok := zoo.Find(name); ok && m.Pretrained != (zoo.Pin{}) {
-		return m.Pretrained.Address()
-	}
-	return ""
-}
 
 // isRepository reports whether a name means a repository of Hugging Face. ORG/NAME is treated as a path if
 // there is a folder ORG, unless it has a revision.
@@ -73,7 +64,7 @@ func IsOurs(path string) bool {
 func (o Opener) Network(ctx context.Context, name string, settings ...string) (*scoring.Network, error) {
 	from := name
 	if !rundir.Exists(name) {
-		from = cmp.Or(PinOf(name), name)
+		from = cmp.Or(resolve.PinOf(name), name)
 	}
 	f, err := job.ParseOverrides(append(slices.Clip(settings), "model.weights="+from)...)
 	if err != nil {

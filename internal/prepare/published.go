@@ -44,6 +44,9 @@ func (o Opener) Configure(ctx context.Context, f job.File) (job.File, error) {
 		_, err := resolve.LookupModel(f)
 		return f, failure.Usage(err)
 	}
+	if known, err := o.forItsData(ctx, f); err == nil { // the job's data set need not exist either
+		f = known
+	}
 	r := resolve.NewResolution(f)
 	_, err := newCache(o).configure(ctx, &r)
 	return r.File, err

@@ -7,6 +7,7 @@ import (
 	"convoy/data"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/system/audience"
 	"convoy/job"
 )
@@ -24,7 +25,7 @@ func Sources(f job.File) []string {
 		switch path, missing := findPath(&f, from, key); {
 		case missing == nil:
 			all = append(all, rundir.DataAround(path)...)
-		case MayBeJob(from) && PinOf(from) == "":
+		case MayBeJob(from) && resolve.PinOf(from) == "":
 			all = append(all, audience.Unknown)
 		case !hub.IsName(from): // the run of the job file has a copy
 			all = append(all, rundir.DataAround(f.At(""))...)

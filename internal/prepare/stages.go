@@ -98,6 +98,10 @@ func (c *cache) preparation(f job.File, u use) *preparation {
 // findModel is the stage before all others: it gathers the facts by which a comparison or weights name the job's
 // model. A sweep runs it for all trials first.
 func (p *preparation) findModel(ctx context.Context) (err error) {
+	if p.typed, err = p.forItsData(ctx, p.typed); err != nil {
+		return err
+	}
+	p.File, p.resolution = p.typed, resolve.NewResolution(p.typed)
 	if p.File.Model == jobfacts.AutoModel {
 		if err := p.chooseModel(ctx); err != nil {
 			return err
@@ -262,11 +266,23 @@ func (p *preparation) explain(context.Context) error {
 	if lost := coding.CropLossInJob(p.Recipe, p.Set.AspectRatios); lost != (coding.CropLoss{}) {
 		p.tell(notice.Notef(cautions.Cropped, "the centre crop %s", lost).Advise("if their ends matter, add `%s`", coding.CropFlags(p.Recipe.Input)))
 	}
-	if p.Choice == nil && advice.PhotosFromScratch(p.File, p.Set.Manifest.ForRecipe()) {
-		p.tell(notice.Notef("from_scratch", "the network starts from random weights").
-			Advise("on photos, `coordinator train FOLDER` is usually far more accurate, because it tries pretrained networks too"))
-	}
+	p.tell(p.startNote())
 	return nil
+}
+
+// startNote says what the job starts from, where the user may expect something else.
+func (p *preparation) startNote() notice.Notice {
+	switch f := p.File; {
+	case p.typed.HasDefaultWeights() && f.Gives("model.init") && f.Init != job.InitAuto:
+		return notice.Notef("default_weights", "%s starts from its published weights, so model.init applies only to its new layers", f.Model).
+			Advise("add `--pretrained=false` to initialise all layers")
+	case p.typed.HasDefaultWeights():
+		return notice.Detailf("default_weights", "%s starts from its published weights", f.Model).Advise("`--pretrained=false` trains it from scratch")
+	case p.Choice != nil, f.Gives("model.pretrained"), !advice.PhotosFromScratch(f, p.Set.Manifest.ForRecipe()):
+		return notice.Notice{}
+	}
+	return notice.Notef("from_scratch", "the network starts from random weights").
+		Advise("on photos, `--model auto` is usually far more accurate, because it tries pretrained networks too")
 }
 
 // caution tells of the cautions about the settings and the set. Those with figures wait for the result, unless

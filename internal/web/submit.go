@@ -34,7 +34,7 @@ const (
 // jobTemplates are the job files that the form offers, each for a parameter of its address. The data set is for a
 // cluster that holds none.
 var jobTemplates = []struct{ parameter, file, data string }{
-	{"effort", "data: %s\neffort: 2\n", "digits"},
+	{"effort", "model:\n  pretrained: false\ndata: %s\neffort: 2\n", "digits"},
 	{"pretrained", "model:\n  name: " + zoo.DefaultPretrainedModel + "\n  pretrained: true\ndata: %s\n", "photos"},
 	{"auto", "model: auto\neffort: 1\ndata: %s\n", "photos"},
 }
@@ -144,7 +144,7 @@ func (d *draft) prepare() (prepare.Job, error) {
 	}
 	j, err := prepare.Opener{Offline: !d.page.Downloads}.ForVisitor(d.ctx, f, set)
 	if errors.Is(err, failure.ErrUnreachable) && !d.page.Downloads {
-		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit`; a job with an effort and no model needs no weights")
+		err = errors.New("a coordinator downloads no weights: open this form with `coordinator job web` on your machine, or use `coordinator job submit`; with `pretrained: false` in the group model, the job trains from scratch")
 	}
 	return j, err
 }

@@ -58,6 +58,7 @@ def test_a_published_name_as_the_model():
 def test_the_program_reads_the_values(photos):
     run = convoy.train(
         data=photos,
+        model="lenet-relu",
         epochs=1,
         threads=1,
         resize=(28, 32),
@@ -72,14 +73,14 @@ def test_the_program_reads_the_values(photos):
 
 
 def test_low_rank_reaches_the_recipe(photos):
-    run = convoy.train(data=photos, epochs=1, threads=1, resize=28, low_rank=8)
+    run = convoy.train(data=photos, model="lenet-relu", epochs=1, threads=1, resize=28, low_rank=8)
     assert convoy.open(run.path).recipe.low_rank == 8
     with pytest.raises(convoy.BadInput, match="cannot be combined with local_steps"):
         convoy.train(low_rank=8, local_steps=4)
 
 
 def test_the_device_reaches_each_command(photos):
-    run = convoy.train(data=photos, epochs=1, threads=1, resize=28, device=TorchDevice("cpu"))
+    run = convoy.train(data=photos, model="lenet-relu", epochs=1, threads=1, resize=28, device=TorchDevice("cpu"))
     calls = [
         lambda device: convoy.train(data=photos, device=device),
         lambda device: run.predict(photos, device=device),

@@ -36,7 +36,14 @@ Decision = list[str] | list[float]
 Levels = NDArray[np.float64]  # of red, green and blue, from 0 to 1
 
 SIDE, TRAIN, VALIDATION, TEST = 32, 160, 60, 30
-TIMM_NETWORK = {"model": "mobilenet-v3-small", "resize": SIDE, "epochs": 8, "batch": 16, "threads": 1}
+TIMM_NETWORK = {
+    "model": "mobilenet-v3-small",
+    "pretrained": False,
+    "resize": SIDE,
+    "epochs": 8,
+    "batch": 16,
+    "threads": 1,
+}
 
 
 def colour(pixels: NDArray[np.float64]) -> Image.Image:

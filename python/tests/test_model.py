@@ -175,7 +175,7 @@ def test_roc(run, photos):
 
 def test_compare(run, photos):
     shutil.copytree(photos, "fewer", ignore=shutil.ignore_patterns(CLASSES[2]))
-    old = convoy.train(data="fewer", out="old", epochs=3, batch=16, threads=1)
+    old = convoy.train(data="fewer", model="lenet-relu", out="old", epochs=3, batch=16, threads=1)
     result = convoy.compare(old, run, data=photos)
     assert result == program("model", "compare", old.path, run.path, "--data", photos)
     assert result.old.unknown_classes == [CLASSES[2]] and result.trained_examples + result.examples == 300

@@ -122,7 +122,11 @@ func trainRecipe(ctx context.Context, m *machine, subject string) ([]row, error)
 
 // command returns the command that trains. It may use the empty folder dir.
 func (t trainingRecipe) command(ctx context.Context, data, dir string, seed int) ([]string, error) {
-	flags := append(strings.Fields(t.flags), "--data", data, "--seed", fmt.Sprint(seed), "-o", "json")
+	flags := strings.Fields(t.flags)
+	if !strings.Contains(t.flags, "--effort") && !strings.Contains(t.flags, "--job") { // a later --model replaces it
+		flags = append([]string{"--model", "lenet-relu"}, flags...)
+	}
+	flags = append(flags, "--pretrained=false", "--data", data, "--seed", fmt.Sprint(seed), "-o", "json")
 	if t.torch == "" {
 		return append([]string{"env", "GOMAXPROCS=1", coordinator, "train", "--threads", "1", "--no-progress", "--out", dir}, flags...), nil
 	}

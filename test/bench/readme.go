@@ -148,7 +148,7 @@ func (f readmeFigures) fromScratch() string {
 		r := f.row("effort", "cifar10", program, fmt.Sprintf("`--effort %d`", effort))
 		return fmt.Sprintf("%s %% in %s CPU seconds", middle(r.Figures["accuracy"]), middle(r.Figures["seconds"]))
 	}
-	return fmt.Sprintf("with `--effort 1`, an accuracy of %s, where the same recipe in PyTorch reaches %s; with `--effort 3`, %s",
+	return fmt.Sprintf("with `--pretrained=false --effort 1`, an accuracy of %s, where the same recipe in PyTorch reaches %s; with `--effort 3`, %s",
 		reached(byConvoy, 1), reached(byPyTorch, 1), reached(byConvoy, 3))
 }
 

@@ -70,7 +70,7 @@ func TestBuiltInNetworksGiveTheDigestOfTheCPU(t *testing.T) {
 			if c.large {
 				skip.Large(t)
 			}
-			file, err := job.Parse([]byte(c.jobFile(photos)), filepath.Join(photos, "job.yaml"))
+			file, err := job.Parse([]byte(c.jobFile(photos)), filepath.Join(photos, "job.yaml"), "model.pretrained=false")
 			if err != nil {
 				t.Fatal(err)
 			}

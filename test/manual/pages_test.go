@@ -93,27 +93,24 @@ func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps 
 const offline = "HF_HUB_OFFLINE"
 
 // runOrSkip runs a step, and skips the rest of the page if the step needs weights that it may not
-// download. The program's own error says so, however the step names them. A command in the
-// background shows no error, so the usual flag is recognised beforehand.
+// download. The program's own error says so, however the step names them.
 func runOrSkip(t *testing.T, sh *shell, s step) (out string, failed bool) {
 	t.Helper()
-	if strings.Contains(s.command, "--pretrained") {
-		skip.Offline(t)
-	}
 	if out, failed = sh.run(t, s.command); strings.Contains(out, offline) {
 		skip.Offline(t)
 	}
 	return out, failed
 }
 
-// TestPagesSkipDownloads names published weights in each way that has no --pretrained.
+// TestPagesSkipDownloads starts from published weights in each way.
 func TestPagesSkipDownloads(t *testing.T) {
 	skip.Long(t)
 	t.Setenv("TEST_HUB", "")
 	for _, command := range []string{
 		"coordinator model predict resnet18 seven.png",
 		"coordinator train --data pets --weights timm/resnet18.a1_in1k",
-		"coordinator train --data pets --model resnet18 --set model.pretrained=true",
+		"coordinator train pets --model resnet18",
+		"coordinator train pets",
 	} {
 		var page *testing.T
 		t.Run("", func(t *testing.T) {

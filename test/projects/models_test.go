@@ -64,9 +64,9 @@ func (p *project) train(how training) *model {
 	case how.weights != nil: // it remembers the flags
 		line += " --weights " + how.weights.dir
 	case how.teacher != nil: // likewise
-		line += " --teacher " + how.teacher.dir
+		line += " --model lenet-relu --teacher " + how.teacher.dir
 	default:
-		line, m.fromScratch = line+" "+platform.Command(p.layout.flags...), how.flags
+		line, m.fromScratch = line+" --model lenet-relu "+platform.Command(p.layout.flags...), how.flags
 	}
 	out, notes, err := p.try(line + " " + how.flags + " --out " + m.dir)
 	if err != nil || strings.Count("\n"+notes, "\nnote: ") > maxNotes {

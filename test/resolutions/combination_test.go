@@ -77,6 +77,7 @@ func (c *combination) sizeInput() {
 }
 
 func (c *combination) namedModel() {
+	c.name("model.pretrained=false")
 	if c.percent(25) { // These networks need larger images.
 		c.name("model="+oneOf(c.dice, "resnet18", "vgg11/8", "mobilenet-v2", "lenet5", "resnet18-d2l", "efficientnet-b0"), "input.resize=32")
 		return
@@ -100,7 +101,9 @@ func (c *combination) listedLayers() {
 	c.sizeInput()
 }
 
-func (c *combination) effortNetwork() { c.name(fmt.Sprint("effort=", 1+c.below(4))) }
+func (c *combination) effortNetwork() {
+	c.name("model.pretrained=false", fmt.Sprint("effort=", 1+c.below(4)))
+}
 
 // publishedModel draws a stand-in, or rarely a real architecture.
 func (c *combination) publishedModel() string {
@@ -113,10 +116,7 @@ func (c *combination) publishedModel() string {
 func (c *combination) pinnedWeights() {
 	model := c.publishedModel()
 	c.weightsFile = c.cachePinned(model) + "/model.safetensors"
-	c.name("model.pretrained=true")
-	if model != "resnet18" { // That is the default.
-		c.name("model=" + model)
-	}
+	c.name("model.pretrained=true", "model="+model)
 }
 
 // unreadWeights names pinned weights for an entry point that does not open them.

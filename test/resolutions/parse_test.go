@@ -44,7 +44,7 @@ func (c *combination) replacements() []string {
 	case 0, 1:
 		return c.dataSettings(c.set)[:1]
 	case 2:
-		return []string{"model=tiny-resnet"}
+		return []string{"model=tiny-resnet", "model.pretrained=false"}
 	case 3:
 		c.weightsFile = c.cachePinned("tiny-resnet") + "/model.safetensors"
 		return []string{"model=tiny-resnet", "model.pretrained=true"}

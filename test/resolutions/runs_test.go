@@ -84,6 +84,9 @@ func (w *workspace) runFolder(r earlierRun) string {
 		if r.model != "" {
 			settings = append(settings, "model="+r.model)
 		}
+		if !strings.Contains(r.settings, "model.pretrained") {
+			settings = append(settings, "model.pretrained=false")
+		}
 		switch {
 		case strings.Contains(r.settings, "model.pretrained"):
 			w.cachePinned(r.model)

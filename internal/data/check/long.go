@@ -10,7 +10,7 @@ import (
 const Long = "long_images"
 
 func (e *examined) long() Finding {
-	f := Finding{Kind: Long, Remedy: "--pretrained and --fit crop take only the centre: if the ends matter, train with --fit pad"}
+	f := Finding{Kind: Long, Remedy: "published weights and --fit crop take only the centre: if the ends matter, train with --fit pad"}
 	ratios := make([]float32, len(e.prints))
 	for at := range e.prints {
 		height, width := e.prints[at].Size()

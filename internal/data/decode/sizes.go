@@ -95,7 +95,7 @@ func (s *List) chooseSize(ctx context.Context, o dataset.Options) (to conversion
 	case one:
 		return to, fmt.Errorf("the images in %s have %s pixels, and an example has at most %d bytes: %s, or make them smaller with --resize, such as --resize 64", s.Root, found[0].size(), dataset.MaxImageBytes, autoRemedy(s.Root))
 	}
-	return to, fmt.Errorf("the %d images in %s %w, height×width: %s: %s, or bring them to one with --resize, such as --resize 64, or with the weights of --pretrained", len(s.Files), s.Root, ErrSizes, listSizes(found), autoRemedy(s.Root))
+	return to, fmt.Errorf("the %d images in %s %w, height×width: %s: %s, or bring them to one with --resize, such as --resize 64", len(s.Files), s.Root, ErrSizes, listSizes(found), autoRemedy(s.Root))
 }
 
 // shapeOf finds the number of channels, which the headers of most formats do not tell.

@@ -62,18 +62,22 @@ func Auto(f job.File, d job.Data, s *api.Scores) []Change {
 func Better(f job.File, d job.Data, s *api.Scores, dir string) []Change {
 	m, _ := zoo.Find(f.Model)
 	otherNetwork := []string{"model", learningRate}
+	var pretrained []string // the user's own images need no flag
+	if jobfacts.IsTeachingSet(d.Name) {
+		pretrained = []string{"--pretrained"}
+	}
 	switch {
 	case PhotosFromScratch(f, d) && f.Teacher.From != "":
 		const what = "start from pretrained weights, usually far more accurate"
 		return []Change{ // the user's model stays if it has pretrained weights
-			{What: what, Without: []string{learningRate}, Flags: []string{"--pretrained"}},
-			{What: what, Without: otherNetwork, Flags: []string{"--pretrained"}},
+			{What: what, Without: []string{learningRate, "model.pretrained"}, Flags: pretrained},
+			{What: what, Without: otherNetwork, Flags: append([]string{"--model", fastModel}, pretrained...)},
 		}
 	case !fineTunesOnPhotos(f, d):
 	case !weak(s) && m.Probe && d.Kind().Has(target.Probabilities):
 		return []Change{{
 			What:    "teach a far faster network, best with --unlabelled-data",
-			Without: append(otherNetwork, "data.folds"), Flags: []string{"--model", fastModel, "--pretrained", "--teacher", dir},
+			Without: append(otherNetwork, "data.folds"), Flags: slices.Concat([]string{"--model", fastModel}, pretrained, []string{"--teacher", dir}),
 		}}
 	case !weak(s), !m.Probe:
 	case !LacksImages(f, d, s):

@@ -13,7 +13,7 @@ import (
 )
 
 func TestBetter(t *testing.T) {
-	const dino = "model=dinov2-small model.pretrained=true"
+	const dino = "model=dinov2-small"
 	for _, c := range []struct {
 		sets            string
 		channels, train int
@@ -23,22 +23,22 @@ func TestBetter(t *testing.T) {
 		{"", 3, 300, 0.95, "--model auto"},
 		{"", 1, 300, 0.5, "--model auto"},
 		{"", 1, 300, 0.95, ""},
-		{"model.pretrained=true", 3, 300, 0.95, ""},
-		{"model.pretrained=true", 3, 300, 0.74, "--model auto"},
-		{"teacher=big data.unlabelled_dir=more", 3, 300, 0.5, "--pretrained"},
-		{"model.pretrained=true teacher=big", 3, 300, 0.74, ""},
-		{dino + " data.folds=5", 3, 300, 0.95, "--model mobilenet-v3-small --pretrained --teacher run"},
+		{"model=resnet18", 3, 300, 0.95, ""},
+		{"model=resnet18", 3, 300, 0.74, "--model auto"},
+		{"teacher=big data.unlabelled_dir=more", 3, 300, 0.5, "--model mobilenet-v3-small"},
+		{"model=resnet18 teacher=big", 3, 300, 0.74, ""},
+		{dino + " data.folds=5", 3, 300, 0.95, "--model mobilenet-v3-small --teacher run"},
 		{dino, 3, 300, 0.8, "more images"},
 		{dino, 3, 3000, 0.8, "--freeze ..encoder.layer.9"},
 		{dino + " model.freeze=none", 3, 3000, 0.8, "more images"},
 	} {
-		f, err := job.ParseOverrides(strings.Fields("data=pets data.dir=pets " + c.sets)...)
+		f, err := job.ParseOverrides(strings.Fields("model=lenet-relu data=pets data.dir=pets " + c.sets)...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		d := job.Data{Channels: c.channels, Height: 32, Width: 32, Train: c.train, Classes: 10}
 		scores := &api.Scores{Accuracy: c.accuracy}
-		got := firstFlags(advice.Auto(f, d, scores)) + firstFlags(advice.Better(f, d, scores, "run"))
+		got := lastFlags(advice.Auto(f, d, scores)) + lastFlags(advice.Better(f, d, scores, "run"))
 		if advice.LacksImages(f, d, scores) {
 			got += "more images"
 		}
@@ -48,11 +48,11 @@ func TestBetter(t *testing.T) {
 	}
 }
 
-func firstFlags(changes []advice.Change) string {
+func lastFlags(changes []advice.Change) string {
 	if len(changes) == 0 {
 		return ""
 	}
-	return strings.Join(changes[0].Flags, " ")
+	return strings.Join(changes[len(changes)-1].Flags, " ")
 }
 
 // The model and the layer are those of the advice above.
@@ -73,7 +73,7 @@ func TestMoreEffort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := firstFlags(advice.MoreEffort(f, &api.Scores{Accuracy: 0.5})); got != want {
+		if got := lastFlags(advice.MoreEffort(f, &api.Scores{Accuracy: 0.5})); got != want {
 			t.Errorf("%s: %q, want %q", sets, got, want)
 		}
 		if changes := advice.MoreEffort(f, &api.Scores{Accuracy: 0.99}); changes != nil {

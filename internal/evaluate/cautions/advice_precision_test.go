@@ -28,7 +28,7 @@ func TestAdviceForPrecision(t *testing.T) {
 		{dino, 100_000, 2, false},                        // the frozen backbone takes integers
 		{dino + "model.freeze=none", 100_000, 2, true},
 	} {
-		f, err := job.Parse([]byte("model: lenet\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(c.overrides)...)
+		f, err := job.Parse([]byte("model: {name: lenet, pretrained: false}\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(c.overrides)...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -83,15 +83,14 @@ func effortOf(typed job.File) int { return max(1, typed.Effort) }
 // candidatesFor returns the candidates that a job's keys allow, of which there is at least one.
 func candidatesFor(typed job.File) (all []*candidate) {
 	effort := effortOf(typed)
-	refusesWeights := typed.Gives("model.pretrained") && !typed.Pretrained
 	for i, b := range backbones {
-		if refusesWeights || b.slow && typed.Teacher.From != "" {
+		if b.slow && typed.Teacher.From != "" {
 			continue
 		}
 		l := b.levels[effort-1]
 		all = append(all, &candidate{Choice: jobfacts.Choice{Model: b.model, Side: l.side, Effort: l.effort}, backbone: &backbones[i]})
 	}
-	if refusesWeights || !needsWeights(typed) {
+	if !needsWeights(typed) {
 		all = append(all, &candidate{Choice: jobfacts.Choice{Effort: effort}})
 	}
 	return all
@@ -106,7 +105,7 @@ func (k *candidate) name() string { return cmp.Or(k.Model, scratchName) }
 func (k *candidate) fitBudget(typed job.File, s *sample) {
 	b := k.backbone
 	if b == nil {
-		if s.ofImages < minScratchImages && !typed.Gives("model.pretrained") {
+		if s.ofImages < minScratchImages {
 			k.excluded = fmt.Sprintf("training from scratch needs at least %d images", minScratchImages)
 		}
 		return
@@ -174,7 +173,7 @@ var sharedKeys = []string{"input.fit", "input.crop_pct", "input.filter", "precis
 func (k *candidate) trialKeys(s *sample, m metric) []string {
 	keys := []string{"data=" + s.set.Manifest.Name, fmt.Sprintf("input.resize=%dx%d", k.height, k.width)}
 	if k.backbone == nil {
-		keys = append(keys, fmt.Sprint("effort=", k.Effort), fmt.Sprint("data.folds=", scratchFolds), "input.fit="+job.FitSquash)
+		keys = append(keys, "model.pretrained=false", fmt.Sprint("effort=", k.Effort), fmt.Sprint("data.folds=", scratchFolds), "input.fit="+job.FitSquash)
 		if k.file.Gives("epochs") { // few epochs harm this candidate most; an effort gives a smaller set more in the same way
 			more := math.Sqrt(float64(s.ofImages) / float64(s.set.Train.Len()))
 			keys = append(keys, fmt.Sprint("epochs=", int(float64(k.file.Epochs)*more)))

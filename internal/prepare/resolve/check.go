@@ -9,6 +9,7 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/jobfacts"
+	"convoy/internal/zoo"
 	"convoy/job"
 	"convoy/models"
 	"convoy/nn"
@@ -24,7 +25,7 @@ func checkStoredDataset(f job.File, m core.Manifest, d job.Data) error {
 		return f.Errorf("data", "data set %q: %w", f.Data.Name, err)
 	}
 	if f.Model == jobfacts.AutoModel {
-		return f.Errorf("model.name", "only a client that has the images chooses the network for model auto: submit the job with `coordinator job submit`, or call train.Prepare in Go")
+		return f.Errorf("model.name", "only a client that has the images chooses the network for model auto: submit the job with `coordinator job submit`, or call train.Prepare in Go; to train from scratch, name a network and set `pretrained: false` in the group model")
 	}
 	if f.Model == "" {
 		return f.Errorf("model.weights", "the job names no model, and only a client reads it from model.weights: submit the job with `coordinator job submit`")
@@ -111,6 +112,21 @@ func LookupModel(f job.File) (models.Model, error) {
 // training images.
 func StartsWithWhitening(net *nn.Net) bool { return net.Layers()[0].Type == "whiten" }
 
+// PinOf returns the address of the published weights of a named model, or "".
+func PinOf(name string) string {
+	if m, ok := zoo.Find(name); ok && m.Pretrained != (zoo.Pin{}) {
+		return m.Pretrained.Address()
+	}
+	return ""
+}
+
+// MissingPinnedWeights returns the error for a job that starts from its model's pinned weights, where those
+// cannot be downloaded.
+func MissingPinnedWeights(f job.File) error {
+	return f.Errorf("model.name", "the job came without the pretrained weights of %s, which only a client downloads: submit the job with `coordinator job submit`, "+
+		"or call train.Prepare in Go; to train from scratch, set `pretrained: false` in the group model", f.Model)
+}
+
 // CheckWeightsLoaded checks that the client has loaded the pretrained weights, the teacher and the whitening kernels that
 // a resolved job needs. A coordinator cannot load them, because it never reads paths that clients name.
 func CheckWeightsLoaded(f job.File, r job.Recipe) error {
@@ -122,6 +138,8 @@ func CheckWeightsLoaded(f job.File, r job.Recipe) error {
 		return f.Errorf("teacher.from", "the job came without its teacher, which the client must read: submit the job with `coordinator job submit`")
 	case r.Stored() != job.Start{}:
 		return nil
+	case f.Weights.From != "" && f.Weights.From == PinOf(f.Model):
+		return MissingPinnedWeights(f)
 	case f.Weights.From != "":
 		return f.Errorf("model.weights", "the job came without the values of model.weights, which the client must read: %s", remedy)
 	}

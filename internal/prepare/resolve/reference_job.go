@@ -6,7 +6,6 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/jobfacts"
-	"convoy/internal/zoo"
 	"convoy/job"
 	"convoy/models"
 )
@@ -23,6 +22,12 @@ type ReferenceJob struct {
 
 // errPretrainedWeightsNotRead means that a job cannot be resolved without reading its pretrained weights.
 var errPretrainedWeightsNotRead = errors.New("nothing is known about the job's weights")
+
+// OnSameData returns a job file that was just parsed, with the default model and weights for the trained job's data set.
+func (p ReferenceJob) OnSameData(userFile job.File) (job.File, error) {
+	f, _, err := job.Resolve(userFile, job.Facts{SetKind: p.ResolvedFile.Facts().SetKind})
+	return f, err
+}
 
 // ResolveSimilarJob resolves and checks another job on the trained job's dataset. The result shows what a flag changes. It
 // is not the exact recipe of the other job, which might store its images differently.
@@ -50,7 +55,7 @@ func presumedPretrainedConfig(f job.File) (*jobfacts.Published, error) {
 	if f.Weights.From == "" {
 		return nil, nil
 	}
-	if m, _ := zoo.Find(f.Model); m.Pretrained == (zoo.Pin{}) || m.Pretrained.Address() != f.Weights.From {
+	if f.Weights.From != PinOf(f.Model) {
 		return nil, errPretrainedWeightsNotRead
 	}
 	m, err := models.Lookup(f.Model)

@@ -1,6 +1,6 @@
 """Convoy trains and runs image classifiers on CPUs. This package runs its program and returns the results.
 
-    run = convoy.train(data="photos", pretrained=True)
+    run = convoy.train(data="photos")
     run.test_accuracy, run.digest
     run.predict(["a.jpg", pil_image, array])
 

@@ -129,11 +129,11 @@ def train(**flags: Any) -> Run:
     target_column  asks for regression on these columns of a DataFrame, or of a folder's table
     positive    of two classes, the one to find; the result then has `test_rates`, with its sensitivity
     classes     for data in memory, the names of the outputs in their order, or their number
-    model       "auto" chooses the network from the training images, and `model_choice` in the result says how; or a
-                torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k"
+    model       a torch.nn.Module, a built-in network such as "resnet18", {"layers": [...]}, or "timm/resnet18.a1_in1k".
+                On your own images the default is "auto", which chooses one; `model_choice` in the result says how.
     optimizer, schedule, loss  names, or the objects of a PyTorch script; see docs/reference/scripts.md
-    effort      1 to 4 chooses the recipe, and without a model the network; higher levels take longer
-    pretrained  True fine-tunes published weights; for a module, it says whether its weights are trained
+    effort      1 to 4 chooses the recipe; higher levels take longer
+    pretrained  False trains from scratch, without a download; for a module, it says whether its weights are trained
     weights     a run, a file or a name on Hugging Face to start from
     resize      the side of the images in pixels, or (height, width)
     mean, std   normalise the pixels, as torchvision's Normalize does

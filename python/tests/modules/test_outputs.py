@@ -15,7 +15,7 @@ import convoy
 RANDOM = torch.Generator().manual_seed(1)
 LEVELS = torch.randint(150, (200, 3), generator=RANDOM)
 X = (torch.randint(100, (200, 3, 8, 8), generator=RANDOM) + LEVELS[..., None, None]).byte()
-RESNET = {"model": "resnet18", "lr": 0.01, "epochs": 1, "threads": 1}
+RESNET = {"model": "resnet18", "pretrained": False, "lr": 0.01, "epochs": 1, "threads": 1}
 
 
 class Net(nn.Module):

@@ -79,7 +79,7 @@ def test_a_lone_loader_can_train_on_all_its_examples():
 def test_the_file_of_examples_and_its_run_are_private():
     before = os.umask(0o002)
     try:
-        convoy.train(data=(X, Y), resize=28, epochs=1, threads=1, out="runs/first")
+        convoy.train(data=(X, Y), model="lenet-relu", resize=28, epochs=1, threads=1, out="runs/first")
     finally:
         os.umask(before)
     (file,) = Path("runs/python-data").iterdir()

@@ -499,7 +499,7 @@ def test_a_model_refuses_files_that_have_not_passed_the_scripts_transform(folder
         lambda: convoy.open("copy.safetensors").predict(folder / "test"),
         lambda: run.evaluate(data=folder / "test"),
         lambda: run.export("whole.onnx", with_preprocessing=True),
-        lambda: convoy.train(data=folder, teacher=run.path, resize=8, epochs=1, threads=1),
+        lambda: convoy.train(data=folder, pretrained=False, teacher=run.path, resize=8, epochs=1, threads=1),
     ):
         with pytest.raises(convoy.BadInput, match="cannot repeat the Dataset's transforms"):
             refused()

@@ -1,6 +1,6 @@
 """Measures `model calibrate` with Convoy's own commands, and prints a row of JSON for each data set.
 
-    calibration.py --coordinator bin/coordinator --work DIR --sets flowers eurosat -- --pretrained --freeze backbone
+    calibration.py --coordinator bin/coordinator --work DIR --sets flowers eurosat -- --model resnet18 --freeze backbone
 
 A set has train/CLASS, and test/CLASS or val/CLASS. The flags after -- go to `train`. The results of
 commands are kept in DIR, so an interrupted measurement continues.

@@ -116,7 +116,7 @@ def check(case, folder):
         save(net, case.saved, folder / "weights")
         # This step changes no weight.
         flags = ["--weights", folder / "weights", "--freeze", "backbone", "--lr", "1e-30", "--normalize", "unit", *flags]
-    convoy("train", "--set", "model=" + case.model, "--data", folder / "set", "--epochs", 1, "--batch", CLASSES,
+    convoy("train", "--set", "model=" + case.model, "--pretrained=false", "--data", folder / "set", "--epochs", 1, "--batch", CLASSES,
            "--micro-batches", 1, "--threads", 1, "--out", run, *flags)
     answers = json.loads(convoy("model", "predict", run, *paths, "-o", "json"))
     logits = numpy.log([[p["probability"] for p in sorted(x["predictions"], key=lambda p: p["class"])] for x in answers])

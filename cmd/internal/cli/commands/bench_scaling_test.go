@@ -21,7 +21,7 @@ func scalingOn(t *testing.T, c *clustertest.Cluster, more ...string) []string {
 	t.Helper()
 	set := filepath.Join(t.TempDir(), "bars")
 	must(t, writeIDX(set, 200, 20))
-	return append([]string{"bench", "scaling", "--addr", c.Addresses(), "--data", set, "--batch", "16", "--lr", "0.001", "--seconds", "1", "-o", "json"}, more...)
+	return append([]string{"bench", "scaling", "--addr", c.Addresses(), "--model", "lenet-relu", "--data", set, "--batch", "16", "--lr", "0.001", "--seconds", "1", "-o", "json"}, more...)
 }
 
 func wantJobs(t *testing.T, c *clustertest.Cluster, n int) {

@@ -116,7 +116,7 @@ func TestACancelledCrossValidationLeavesNothing(t *testing.T) {
 	writeShades(t, "set", 6)
 	c := clustertest.Start(t, clustertest.Config{Replicas: 2})
 	at := " --addr " + c.Addresses()
-	id := strings.TrimSpace(command(t, strings.Fields("job submit --data set --folds 3"+at)...))
+	id := strings.TrimSpace(command(t, strings.Fields("job submit --model lenet-relu --data set --folds 3"+at)...))
 	wantAll(t, 0, "job cancel "+id+at, "is cancelled")
 	wantAll(t, 0, "job delete "+id+at, "deleted 4 jobs")
 	wantAll(t, 0, "data list"+at, "1 data set, ")

@@ -120,7 +120,7 @@ func TestSubmitSavesNoModelOfAFailedJob(t *testing.T) {
 	c, dir := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1}), t.TempDir()
 	set, model := filepath.Join(dir, "bars"), filepath.Join(dir, "bars.safetensors")
 	must(t, writeIDX(set, 60, 20))
-	code, _, errs := ran(t, "job", "submit", "--data", set, "--lr", "1e30", "--out", model, "--addr", c.Addresses())
+	code, _, errs := ran(t, "job", "submit", "--model", "lenet-relu", "--data", set, "--lr", "1e30", "--out", model, "--addr", c.Addresses())
 	if code != 1 || rundir.Exists(model) {
 		t.Errorf("exit code %d, want 1 and no file: %s", code, errs)
 	}

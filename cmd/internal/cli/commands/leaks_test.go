@@ -37,7 +37,7 @@ func TestTrainedImagesDoNotTestLaterRuns(t *testing.T) {
 	}
 	const fresh = "--lr 0.01 --batch 16 --epochs 1 --data "
 	photos("p", 0, 60)
-	run(fresh+"p --out one", "")
+	run(fresh+"p --model lenet-relu --out one", "")
 	photos("p", 60, 64)
 	says(t, 0, "model eval one --data p", "10 of 64 examples", "54 trained or validated the model")
 	two := run(fresh+"p --weights one/model.safetensors --out two", "")
@@ -70,7 +70,7 @@ func TestAStudentOfATeacherThatHasSeenAllImagesHasNoTestFigure(t *testing.T) {
 	addPhotos(t, "set", 0, 30, 1, "red", "green")
 	addPhotos(t, "new", 30, 35, 1, "red", "green")
 	trainQuickly(t, "--data set --folds 2 --out teacher")
-	const student = "train --threads 1 --batch 8 --epochs 2 --data set --teacher teacher "
+	const student = "train --threads 1 --batch 8 --epochs 2 --model lenet-relu --data set --teacher teacher "
 	says(t, 2, student+"--folds 2", "a teacher was trained on 60 of the 60 images")
 	for run, flags := range map[string]string{"plain": "", "validated": "--validation 0.4"} {
 		result := printedAs[runs.Result](t, student+"--out "+run+" "+flags)

@@ -37,7 +37,7 @@ func writeLevels(t *testing.T, headings string, cells func(level, noise int) str
 	must(t, os.WriteFile("set/labels.csv", []byte(strings.Join(rows, "\n")), 0o644))
 }
 
-const trainLevels = "train --data set --epochs 2 --threads 1 --out run "
+const trainLevels = "train --model lenet-relu --data set --epochs 2 --threads 1 --out run "
 
 func illIfDark(level, noise int) string { return cmp.Or(text.If(level+noise < 160, "ill"), "well") }
 
@@ -141,7 +141,7 @@ func TestHeldOutImagesChooseTheThresholdsOfLabels(t *testing.T) {
 	}
 	wantAll(t, 0, "model calibrate run", "chosen on 200 held-out images")
 	wantAll(t, 2, "model calibrate run --threshold 0.2", "--threshold does not work with multi-label")
-	wantAll(t, 0, "train --data set --epochs 1 --threads 1 --out plain --set data.validation=0", "")
+	wantAll(t, 0, "train --model lenet-relu --data set --epochs 1 --threads 1 --out plain --set data.validation=0", "")
 	wantAll(t, 0, "model calibrate plain", "held-out images;")
 }
 

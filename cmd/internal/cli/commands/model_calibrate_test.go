@@ -27,7 +27,7 @@ func TestSuggestedCommandsUseTheCalibration(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 120)
 	// With early stopping, cross-validation is not suggested in place of the calibration.
-	steps, ran := suggested(wantAll(t, 0, "train --data set --epochs 1 --set early_stop.patience=1 --threads 1 --out run", "What next?")), 0
+	steps, ran := suggested(wantAll(t, 0, "train --model lenet-relu --data set --epochs 1 --set early_stop.patience=1 --threads 1 --out run", "What next?")), 0
 	for ; ran < len(steps); ran++ {
 		line := strings.Replace(steps[ran], "IMAGE", "set/dark/0.pgm", 1)
 		if model, serves := strings.CutPrefix(line, "model serve "); serves { // it finds its model as predict does

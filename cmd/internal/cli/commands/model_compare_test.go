@@ -34,6 +34,9 @@ func addPhotos(t *testing.T, dir string, from, to, perGroup int, classes ...stri
 
 func trainQuickly(t *testing.T, flags string) {
 	t.Helper()
+	if !strings.Contains(flags, "--weights") && !strings.Contains(flags, "--job") {
+		flags = "--model lenet-relu " + flags
+	}
 	trained(t, strings.Fields("train"+quickly+" --optimizer adamw --lr 0.003 --epochs 6 "+flags)...)
 }
 

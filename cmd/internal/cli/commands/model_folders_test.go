@@ -75,7 +75,7 @@ func TestEvalOnFolders(t *testing.T) {
 		glowing(t, fmt.Sprintf("none/apples/%d.png", i), 1, 16, 100)
 	}
 	for _, copies := range []string{job.CopiesTogether, job.CopiesIgnore} {
-		result, _ := trained(t, strings.Fields("train --data old --set data.validation=0.2 --set data.copies="+copies+" --out "+copies+quickly)...)
+		result, _ := trained(t, strings.Fields("train --model lenet-relu --data old --set data.validation=0.2 --set data.copies="+copies+" --out "+copies+quickly)...)
 		e := evaluationOf(t, copies, "--data", "old")
 		if !reflect.DeepEqual(e, evaluationOf(t, copies)) || *e.TestLoss != result.TestLoss || len(e.TestMetrics) != 2 || !reflect.DeepEqual(e.TestMetrics, result.TestMetrics) {
 			t.Errorf("copies %s: the job's own folder gives %+v, the run %+v", copies, e, result)
@@ -151,7 +151,7 @@ func TestUsingSeveralLabels(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
 	importMixtures(t, "set")
-	trained(t, strings.Fields("train --data set --set data.validation=0.25 --set thresholds=best --out run"+quickly+" --epochs 10")...)
+	trained(t, strings.Fields("train --model lenet-relu --data set --set data.validation=0.25 --set thresholds=best --out run"+quickly+" --epochs 10")...)
 	var final *api.LedgerRow
 	for row, err := range runs.Open("run").Rows(t.Context(), 0) {
 		if final = row; err != nil {

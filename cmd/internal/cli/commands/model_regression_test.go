@@ -62,7 +62,7 @@ func TestValuesOutsideTheTrainingRangeAreMarked(t *testing.T) {
 func TestACalibratedRegressionMarksUnfamiliarImages(t *testing.T) {
 	const file = "run/calibrated.safetensors"
 	writeLevels(t, "light,dark", lightAndDark)
-	if printed := wantAll(t, 0, "train --data set --target-column light,dark --threads 1 --out run", ""); !strings.Contains(printed, "  mark out-of-distribution images:") {
+	if printed := wantAll(t, 0, "train --model lenet-relu --data set --target-column light,dark --threads 1 --out run", ""); !strings.Contains(printed, "  mark out-of-distribution images:") {
 		t.Errorf("the run does not advise a calibration:\n%s", printed)
 	}
 	must(t, os.WriteFile("halves.pgm", []byte("P5 28 28 255\n"+strings.Repeat("\x00", 14*28)+strings.Repeat("\xff", 14*28)), 0o644))

@@ -55,11 +55,11 @@ func wantAdvisedJobs(t *testing.T, flags string, want ...string) (printed string
 
 func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 	amongNoise(t)
-	const flags = "--data noise --resize 32 --seed 3 --set augment.flip=false"
+	const flags = "noise --model lenet-relu --resize 32 --seed 3 --set augment.flip=false"
 	const auto = "noise --seed 3 --set augment.flip=false"
 	wantAdvisedJobs(t, flags+" --out run", auto, flags+" --effort 2")
 	wantAdvisedJobs(t, "--resume run", auto, flags+" --effort 2")
-	const again = "--data noise --resize 32 --seed 4 --set augment.flip=false"
+	const again = "noise --model lenet-relu --resize 32 --seed 4 --set augment.flip=false"
 	wantAdvisedJobs(t, "--job run/job.yaml --seed 4", "noise --seed 4 --set augment.flip=false", again+" --effort 2")
 
 	// Without the flags of a run, the keys of its job file are not known to be the user's choices.
@@ -85,12 +85,12 @@ func TestAdviceKeepsTheUsersFlags(t *testing.T) {
 func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	amongNoise(t, "own.yaml", "model: lenet5\ndata: {dir: noise}\ninput: {resize: 32}\nepochs: 1\naugment: {flip: false}\noptimizer: {lr: 0.01}\n")
 	printed := wantAdvisedJobs(t, "--model lenet5 --data noise --resize 32 --lr 0.01 --epochs 1",
-		"--model lenet5 --data noise --resize 32 --epochs 1", "noise")
+		"noise --model lenet5 --resize 32 --epochs 1", "noise")
 	if !strings.Contains(printed, "without your epochs, input.resize, optimizer.lr,") {
 		t.Errorf("the advice drops --lr without a word:\n%s", printed)
 	}
-	const spelled = "--data ./noise --set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2"
-	wantAdvisedJobs(t, "--job own.yaml --seed 2", "--model lenet5 "+spelled, "./noise --set augment.flip=false --seed 2")
+	const spelled = "--set input.resize=32 --set augment.flip=false --set epochs=1 --seed 2"
+	wantAdvisedJobs(t, "--job own.yaml --seed 2", "./noise --model lenet5 "+spelled, "./noise --set augment.flip=false --seed 2")
 }
 
 func TestFailedRunIsToldHowToLearn(t *testing.T) {
@@ -106,12 +106,12 @@ func TestFailedRunIsToldHowToLearn(t *testing.T) {
 
 func TestAdviceMustChangeTheJob(t *testing.T) {
 	amongNoise(t)
-	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --out first", "noise")
+	wantAdvisedJobs(t, "noise --model lenet-relu --resize 28 --epochs 1 --out first", "noise")
 	printed := wantAdvisedJobs(t, "--data noise --weights first --freeze backbone --effort 2 --out frozen", "noise --effort 2")
 	if !strings.Contains(printed, "effort 2 changes nothing here") {
 		t.Errorf("an effort without an effect gets no note:\n%s", printed)
 	}
 	// An update inherits the frozen backbone, so no effort changes it.
 	wantAdvisedJobs(t, "--data noise --weights frozen --resize 28 --set input.pad=1", "noise")
-	wantAdvisedJobs(t, "--data noise --resize 28 --epochs 1 --teacher first", "--data noise --resize 28 --epochs 1 --teacher first --pretrained")
+	wantAdvisedJobs(t, "noise --model lenet-relu --resize 28 --epochs 1 --teacher first", "noise --resize 28 --epochs 1 --teacher first --model mobilenet-v3-small")
 }

@@ -165,7 +165,7 @@ func TestEveryCommandTakesItsOffers(t *testing.T) {
 	inAmbiguousFolder(t)
 	must(t, os.WriteFile("sweep.yaml", []byte("model: lenet-relu\ndata: fotos\nsweep: {method: grid, parameters: {seed: [1, 2]}}"), 0o644))
 	command(t, strings.Fields("data import fotos -o set "+splitFlags)...)
-	command(t, strings.Fields("train --data set --epochs 1 --batch 8 --out run")...)
+	command(t, strings.Fields("train --model lenet-relu --data set --epochs 1 --batch 8 --out run")...)
 	offers := func(line string) string {
 		_, _, stderr := ran(t, strings.Fields(line)...)
 		_, list, _ := strings.Cut(stderr, "what is meant:\n")

@@ -153,7 +153,7 @@ func TestAnotherAccountGetsNothingFromClusterUp(t *testing.T) {
 
 func TestAnotherAccountGetsNothingFromTrainWeb(t *testing.T) {
 	g := newGuest(t)
-	training := runBeside(t, "coordinator train --web --http 127.0.0.1:0 --data bars --epochs 100000 --threads 1 --out run")
+	training := runBeside(t, "coordinator train --web --http 127.0.0.1:0 --model lenet-relu --data bars --epochs 100000 --threads 1 --out run")
 	link, err := url.Parse(training.prints(`http://\S+/\w+/`))
 	must(t, err)
 	if answer := browse(t, link.String(), nil); answer.StatusCode != http.StatusOK {

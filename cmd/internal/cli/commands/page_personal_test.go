@@ -20,7 +20,7 @@ func TestTheClassSeesTheEndOfARun(t *testing.T) {
 	}
 	said, stderr := io.Pipe() // the run waits at its next line until that is read
 	go func() {
-		args := []string{"train", "--http", page.AnyPage, "--data", dir, "--epochs", "1", "--out", filepath.Join(t.TempDir(), "run")}
+		args := []string{"train", "--http", page.AnyPage, "--model", "lenet-relu", "--data", dir, "--epochs", "1", "--out", filepath.Join(t.TempDir(), "run")}
 		_ = stderr.CloseWithError(run(t.Context(), args, io.Discard, stderr))
 	}()
 	var link string

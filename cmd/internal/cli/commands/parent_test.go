@@ -85,7 +85,7 @@ func TestParentInterruptsByClosingStdin(t *testing.T) {
 	}
 	var reached uint64
 	for range 2 { // the second command continues the run
-		a := startAttached(t, "train", "--data=bars", "--epochs=10000", "--batch=1", "--threads=1", "--out=run")
+		a := startAttached(t, "train", "--model=lenet-relu", "--data=bars", "--epochs=10000", "--batch=1", "--threads=1", "--out=run")
 		for step := uint64(0); step <= reached; {
 			value, _ := a.until("status")
 			step = decode[runs.StatusJSON](t, value).Step
@@ -108,7 +108,7 @@ func TestParentRepeatsAndAsksForPredictions(t *testing.T) {
 	if err := writeIDX("bars", 100, 20); err != nil {
 		t.Fatal(err)
 	}
-	train := []string{"train", "--data=bars", "--epochs=1", "--threads=1", "--out=run", "-o=json"}
+	train := []string{"train", "--model=lenet-relu", "--data=bars", "--epochs=1", "--threads=1", "--out=run", "-o=json"}
 	first := decode[runs.Result](t, command(t, train...))
 	if _, again := startAttached(t, train...).until(""); decode[runs.Result](t, again).Digest != first.Digest {
 		t.Errorf("the repeated command gives %s, want the digest %s", again, first.Digest)

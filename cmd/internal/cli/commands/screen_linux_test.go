@@ -61,7 +61,7 @@ func TestARunLeavesACalmScreen(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 20)
 	const run = "a-folder-with-a-rather-long-name"
-	screen := finalScreen(t, "coordinator train --data set --epochs 12 --threads 1 --out "+run)
+	screen := finalScreen(t, "coordinator train --model lenet-relu --data set --epochs 12 --threads 1 --out "+run)
 	if n := len(epochRow.FindAllString(screen, -1)); n < 2 || n > 3 || !strings.Contains(screen, "\n…\n") || !strings.Contains(screen, "job history "+run) {
 		t.Errorf("want the first, the best and the last epoch, and the way to the others:\n%s", screen)
 	}
@@ -96,7 +96,7 @@ func TestASweepLeavesNoLineForEachEpoch(t *testing.T) {
 func TestMistypedRunsAreNoMatterOfTheCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeShades(t, "set", 20)
-	command(t, strings.Fields("train --data set --epochs 1 --threads 1 --out runs/large")...)
+	command(t, strings.Fields("train --model lenet-relu --data set --epochs 1 --threads 1 --out runs/large")...)
 	t.Setenv("CONVOY_ADDR", "127.0.0.1:1")
 	for _, flag := range []string{"--teacher large", "--teacher lagre", "--weights large"} {
 		if printed := wantAll(t, 2, "train --data set "+flag, "did you mean runs/large?"); strings.Contains(printed, "coordinator serve") {

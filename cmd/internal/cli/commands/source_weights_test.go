@@ -80,7 +80,7 @@ func TestWeightsBringTheirNetwork(t *testing.T) {
 	}
 	says(t, 0, train+"--data three --weights run --resize 7", "1 of 2 layers")
 	says(t, 0, train+"--job job.yaml --data two --weights run", "input.resize=6, input.fit=pad")
-	says(t, 0, train+"--data two --resize 28 --out default")
+	says(t, 0, train+"--model lenet-relu --data two --resize 28 --out default")
 	says(t, 0, dryRun+"--data two --weights default", "5 of 5 layers")
 }
 

@@ -135,7 +135,7 @@ func rowsOf(c *runs.ModelChoiceJSON) string {
 func flagsOfWinner(c *runs.ModelChoiceJSON) string {
 	k := lists.Find(c.Candidates, func(k runs.CandidateJSON) bool { return k.Chosen })
 	if k.FromScratch {
-		return "--effort 1"
+		return "--pretrained=false"
 	}
 	return fmt.Sprintf("--model %s --pretrained --resize %d", k.Model, k.Height)
 }
@@ -241,7 +241,6 @@ func TestAutoKeepsTheUsersKeys(t *testing.T) {
 		"tints --resize 120":                        "dinov2-small:out mobilenet-v3-large:untried fast:out",
 		"tints --pretrained":                        "dinov2-small:scored mobilenet-v3-large:scored",
 		"tints --freeze backbone":                   "dinov2-small:scored mobilenet-v3-large:scored",
-		"tints --pretrained=false":                  "fast:untried",
 		"tints --job unnamed.yaml":                  "dinov2-small:scored mobilenet-v3-large:scored fast:out",
 		"--job auto.yaml --folds 3 --plan-for 2":    "dinov2-small:scored mobilenet-v3-large:scored fast:out",
 		"tints --group-pattern (p\\d+)_ --effort 2": "dinov2-small:scored mobilenet-v3-large:scored fast:out",
@@ -269,7 +268,7 @@ func TestAutoKeepsTheUsersKeys(t *testing.T) {
 	wantAll(t, 2, "train tints --freeze nowhere", "nowhere")
 	wantAll(t, 2, "train tints --pretrained=false --set input.crop_pct=0.9", "input.crop_pct 0.9 needs input.fit")
 	wantAll(t, 2, "train tints --data digits", "both name the data set")
-	wantAll(t, 2, "job submit tnits --dry-run", "there is no folder and no job file tnits")
+	wantAll(t, 2, "job submit tnits --dry-run", `there is no folder "tnits" (did you mean tints?)`)
 }
 
 func TestAutoTakesEveryKindOfTarget(t *testing.T) {
@@ -307,8 +306,8 @@ func TestAutoFailsWithoutItsWeights(t *testing.T) {
 	hub.Files["model.safetensors"][100] ^= 1
 	wantAll(t, 2, "train tints", "is not the pinned file")
 	t.Setenv("HF_HUB_OFFLINE", "1")
-	wantAll(t, 3, "train tints", "--data tints --effort 1", "HF_HUB_OFFLINE")
-	wantAll(t, 3, "train tints --resize 120", "--data tints --effort 1") // only one candidate fits, so there is no trial
+	wantAll(t, 3, "train tints", "--pretrained=false", "HF_HUB_OFFLINE")
+	wantAll(t, 3, "train tints --resize 120", "--pretrained=false") // only one candidate fits, so there is no trial
 	if _, err := os.Stat("runs"); err == nil {
 		t.Error("a failed choice has left a folder")
 	}

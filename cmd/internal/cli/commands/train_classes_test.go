@@ -92,7 +92,7 @@ const withSlots = "train --threads 1 -o json --epochs 1 --batch 8 --optimizer ad
 func TestResumeMatchesClassesByName(t *testing.T) {
 	skip.Long(t)
 	t.Chdir(t.TempDir())
-	first, _ := trained(t, strings.Fields(withSlots+"--out one --data "+withClasses(t, "cat-dog-fox"))...)
+	first, _ := trained(t, strings.Fields(withSlots+"--out one --model lenet-relu --data "+withClasses(t, "cat-dog-fox"))...)
 	was := lastState(t, "one")
 	for _, c := range []struct {
 		set, note string
@@ -131,7 +131,7 @@ func TestResumeMatchesTheColumnsOfMultiLabelData(t *testing.T) {
 		rows += fmt.Sprintf("%d.png,%d,%d,%d\n", i, i&1, i>>1&1, i>>2&1)
 	}
 	must(t, os.WriteFile("set/labels.csv", []byte("file,red,green,blue\n"+rows), 0o644))
-	trained(t, strings.Fields(withSlots+"--out one --data set --label-column red,green,blue")...)
+	trained(t, strings.Fields(withSlots+"--out one --model lenet-relu --data set --label-column red,green,blue")...)
 	must(t, os.WriteFile("set/labels.csv", []byte("file,amber,green,blue\n"+rows), 0o644))
 	_, start, initial := continued(t, "one", "--data set --label-column amber,green,blue", `new: "amber"; gone: "red"`)
 	checkRows(t, "columns", lastState(t, "one"), start, initial, []int{-1, 0, 1})

@@ -77,7 +77,7 @@ func TestAStudentsUnlabelledPhotosAreNotHeldOutLater(t *testing.T) {
 		t.Errorf("the job file gives %s, want %s", again.Digest, update.Digest)
 	}
 
-	none, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --data set --teacher update --unlabelled-data pile --out none")...)
+	none, _ := trained(t, strings.Fields("train --threads 1 -o json --epochs 1 --model lenet-relu --data set --teacher update --unlabelled-data pile --out none")...)
 	if !slices.ContainsFunc(none.Cautions, func(c cautions.Caution) bool { return c.Kind == "no_unlabelled_added" }) {
 		t.Errorf("all unlabelled images are labelled by now: %+v", none.Cautions)
 	}
@@ -126,7 +126,7 @@ func TestAnUpdateContinuesTheProject(t *testing.T) {
 	}
 	const update = "--data set --epochs 1 --weights "
 	addPhotos(t, "set", 0, 60, 1, "red", "green")
-	train("first", "--data set --epochs 1 --folds 2 --resize 28 --set augment.rotate=10 --class-weights balanced")
+	train("first", "--model lenet-relu --data set --epochs 1 --folds 2 --resize 28 --set augment.rotate=10 --class-weights balanced")
 
 	addPhotos(t, "set", 60, 61, 1, "red")
 	if r := train("one", update+"first"); r.leaks || r.test != nil { // it trains, and no other image is unseen

@@ -22,7 +22,7 @@ func TestWarningsAreRepeatedBesideResults(t *testing.T) {
 	must(t, os.WriteFile("set/warnings.json", []byte(`[{"finding":"one\u001b doubt","choices":[{"meaning":"so","flags":{"exclude":"x"}}]},{"finding":"another doubt"}]`), 0o644))
 	must(t, os.WriteFile("sweep.yaml", []byte("model: lenet-relu\nsweep: {method: grid, parameters: {seed: [1, 2]}}"), 0o644))
 	cluster := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 1})
-	const job = " --data set --epochs 1 --lr 0.01 --batch 16"
+	const job = " --model lenet-relu --data set --epochs 1 --lr 0.01 --batch 16"
 	there := job + " --addr " + cluster.Addresses()
 	const line, field = "\nwarning: ", `"`
 	for _, c := range []struct {

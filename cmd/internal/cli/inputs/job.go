@@ -1,15 +1,18 @@
 package inputs
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"convoy/cmd/internal/cli/help"
-	"convoy/internal/jobfacts"
 	"convoy/internal/prepare"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -37,18 +40,28 @@ func (j *Job) TakeFolder(folder string) error {
 	return j.flags.Set("data", folder)
 }
 
-// DefaultToAuto adds --model auto, unless a flag or a file names a network. path is that of the job file or the
-// sweep's file, or "".
-func (j *Job) DefaultToAuto(path string) error {
-	byFlag := slices.ContainsFunc(j.Keys(), func(key string) bool { return slices.Contains(job.NetworkKeys, key) })
-	file, _ := os.ReadFile(path) // the command reports a file that cannot be read
+// yamlMapping matches the beginning of a job file: a comment, the start of a document, or a key.
+var yamlMapping = regexp.MustCompile(`^\x{feff}?\s*(#|---|\{|[a-z_]+:)`)
+
+// IsJobFile reports whether a command's argument is a job file and not a data set, which may be a file too.
+func IsJobFile(arg string) bool {
+	info, err := os.Stat(arg)
 	switch {
-	case byFlag || job.NamesNetwork(file):
-		return nil
-	case path != "": // --model would reset the file's other keys of that group
-		return j.flags.Set("set", "model.name="+jobfacts.AutoModel)
+	case err == nil && info.IsDir():
+		return false
+	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(arg))):
+		return true
+	case err != nil:
+		return false
+	case !info.Mode().IsRegular(): // a pipe, which can be read only once
+		return true
 	}
-	return j.flags.Set("model", jobfacts.AutoModel)
+	file, err := os.Open(arg)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	return yamlMapping.MatchReader(bufio.NewReader(io.LimitReader(file, 1<<10)))
 }
 
 // Read returns the job of the file, if there is one, with the settings applied.

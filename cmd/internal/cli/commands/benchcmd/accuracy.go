@@ -39,7 +39,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	case refused != "":
 		return failure.Usagef("with --to-accuracy the jobs have their own settings: leave out --%s; --set changes a job file", refused)
 	case len(args)+len(f.curves.sets) == 0:
-		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs, or give flags such as --data and --effort")
+		return failure.Usagef("--to-accuracy needs jobs: name job files such as examples/lenet.yaml, or folders of runs, or a folder of images")
 	}
 	if !c.Flags().Changed("replicas") {
 		g.Replicas = []int{3}

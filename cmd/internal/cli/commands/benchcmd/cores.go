@@ -24,7 +24,7 @@ func coresCommand() *cobra.Command {
 	var plot string
 	var whole wholeRun
 	c := &cobra.Command{
-		Use:   "cores",
+		Use:   "cores [FOLDER]",
 		Short: "Show how speed grows with the number of threads",
 		Long: `Compares a training step, and the prediction of a batch, on several threads
 and on one. It measures up to this machine's number of cores. For every number
@@ -35,16 +35,21 @@ serial parts and the operators with too few tasks.
 The estimate charges each barrier a fixed cost. It assumes that the memory
 delivers the traffic in the table, and that each thread has a whole core.
 
-With --data or another flag of ` + "`train`" + `, it estimates a whole run instead, from
+With a FOLDER or a flag of ` + "`train`" + `, it estimates a whole run instead, from
 reading the images to writing the model (only on Linux). It trains the job on
 one core in a temporary folder, once for one thread and once for each of
 --threads, by default 16. Background work during timed tasks counts as one
 more task. All other time counts as serial.`,
 		Example: `  coordinator bench cores --model resnet18 --plot cores.svg
   coordinator bench cores --model mobilenet-v2 --batch 128 --threads 16,64 --only training -o json
-  coordinator bench cores --data photos --pretrained`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+  coordinator bench cores photos --model resnet18`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				if err := whole.job.TakeFolder(args[0]); err != nil {
+					return failure.Usage(err)
+				}
+			}
 			run.complete(c, &o.Step)
 			if err := o.Check(); err != nil {
 				return failure.Usage(err)

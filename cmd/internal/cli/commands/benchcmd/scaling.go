@@ -19,6 +19,7 @@ import (
 	"convoy/internal/lab"
 	"convoy/internal/lab/local"
 	"convoy/internal/lists"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
@@ -46,7 +47,7 @@ type scalingOptions struct {
 func scalingCommand() *cobra.Command {
 	var f scalingOptions
 	c := &cobra.Command{
-		Use:     "scaling [JOB.yaml|RUN]...",
+		Use:     "scaling [FOLDER] [JOB.yaml|RUN]...",
 		Short:   "Measure how distributed training scales with the cluster's size",
 		Long:    scalingHelp,
 		Example: scalingExamples,
@@ -86,6 +87,10 @@ func scalingCommand() *cobra.Command {
 func (f *scalingOptions) run(c *cobra.Command, args []string) error {
 	f.o.Mode = lab.ScalingMode(f.mode)
 	f.o.Time = time.Duration(min(max(f.seconds, 0), 1e6) * float64(time.Second))
+	args, err := f.takeFolder(args)
+	if err != nil {
+		return err
+	}
 	if f.job.File != "" {
 		args = append(args, f.job.File)
 	}
@@ -173,6 +178,9 @@ func (f *scalingOptions) throughput(c *cobra.Command, file *job.File, plot *outf
 		}
 		defer j.Close()
 		o.Subject = lab.SubjectOf(j)
+		if j.Choice != nil {
+			cli.Note(c, "model auto has chosen "+runs.ModelChoiceOf(j.Choice).Winner())
+		}
 		if len(j.Folds) > 0 {
 			cli.Note(c, fmt.Sprintf("the job has %d folds: the first one is measured", len(j.Folds)))
 		}

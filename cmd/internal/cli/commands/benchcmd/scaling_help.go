@@ -8,9 +8,10 @@ machine, on which it bases its verdict. It measures ` + "`train`" + ` with one w
 threads and batch; for an existing cluster it estimates that figure. If a size
 fails or does not get its workers, the smaller sizes are still printed.
 
-The job is a job file, a run's folder, or the flags of ` + "`train`" + `. Of a job with
-stages, such as fine-tuning, the last stage is measured. With no more than
---model, --batch and --micro-batches, the network trains on generated images.
+The job is a job file, a run's folder, or the FOLDER and the flags of ` + "`train`" + `.
+Of a job with stages, such as fine-tuning, the last stage is measured. With no
+more than --model, --batch and --micro-batches, the network trains on generated
+images.
 
 With --addr, CONVOY_ADDR or a login, the command measures that cluster, on
 1 to all of its workers unless you give --workers. It deletes its jobs
@@ -46,7 +47,7 @@ worker is assumed to have no network traffic. Beside a file or a run, --model
 times another network, and assumes that it needs the same epochs. For
 regression the goal is an R².`
 
-const scalingExamples = `  coordinator bench scaling --addr 192.168.1.20:7070 --data photos --pretrained --plot scaling.svg
+const scalingExamples = `  coordinator bench scaling photos --addr 192.168.1.20:7070 --plot scaling.svg
   coordinator bench scaling --local examples/lenet.yaml
   coordinator bench scaling --workers 1,2 --replicas 1,3 --model lenet
   coordinator bench scaling --workers 2 --replicas 3 --model alexnet --batch 32 -o json

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"convoy/cmd/internal/cli/inputs"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lab"
 	"convoy/internal/system/failure"
@@ -44,6 +45,18 @@ func (f *scalingOptions) givenJobFlag(c *cobra.Command, besides ...string) strin
 
 // textOf returns a flag's value as it was typed.
 func textOf(c *cobra.Command, name string) string { return c.Flag(name).Value.String() }
+
+// takeFolder reads an argument that names a data set as the value of --data. It returns the job files and runs.
+func (f *scalingOptions) takeFolder(args []string) (jobs []string, _ error) {
+	for _, arg := range args {
+		if inputs.IsJobFile(arg) || rundir.IsRun(arg) || rundir.IsSweep(arg) {
+			jobs = append(jobs, arg)
+		} else if err := f.job.TakeFolder(arg); err != nil {
+			return nil, failure.Usage(err)
+		}
+	}
+	return jobs, nil
+}
 
 // readJob returns the job that the command line describes. It returns nil if that only chooses
 // the network for generated images, which it then enters in the options.

@@ -26,12 +26,12 @@ func fetchCommand() *cobra.Command {
 		Use:   "fetch " + strings.Join(prepare.FetchNames(), "|"),
 		Short: "Download a published data set",
 		Long: `Downloads a data set from its publisher and checks the digest of every file.
-` + "`train --data NAME`" + ` then finds it. The files go to the folder that the variable
+` + "`train NAME`" + ` then finds it. The files go to the folder that the variable
 ` + prepare.DatasetsVariable + ` names, by default convoy/datasets in the user's cache folder.
 Files that are already there are not fetched again, and an interrupted download
 continues where it stopped. The command uses HTTPS_PROXY and HTTP_PROXY.`,
 		Example: `  coordinator data fetch fashion-mnist
-  coordinator train --data fashion-mnist
+  coordinator train fashion-mnist
   coordinator data fetch cifar10 -o ~/cifar10 --mirror https://example.org/cifar`,
 		Args: cli.One("the set's name: " + strings.Join(prepare.FetchNames(), ", ")),
 		RunE: func(c *cobra.Command, args []string) error { return fetchSet(c, f, args[0]) },

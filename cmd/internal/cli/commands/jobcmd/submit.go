@@ -2,11 +2,8 @@ package jobcmd
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,8 +23,6 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
-	"convoy/internal/system/failure"
-	"convoy/internal/system/objects"
 	"convoy/internal/system/platform"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -69,7 +64,7 @@ of ` + "`train`" + `, with a job file, or with both. A FOLDER of images means th
 The command checks the job, and uploads the parts of the data set that the
 cluster does not have. The cluster trains the same model as ` + "`train`" + `, bit for bit.
 
-The paths of --data and --weights are on this machine. --data also takes the
+FOLDER and the path of --weights are on this machine. FOLDER may also be the
 name or digest of a data set that the cluster already stores; ` + "`data list`" + ` shows
 them. --weights also takes one of the cluster's jobs.`,
 		Example: `  coordinator job submit photos --out model.safetensors
@@ -89,19 +84,16 @@ them. --weights also takes one of the cluster's jobs.`,
 	return c
 }
 
-// takeArgument reads a folder as `train` does, and another argument as the value of --job. Unlike `train`, the
+// takeArgument reads a data set as `train` does, and a job file as the value of --job. Unlike `train`, the
 // command needs an argument or a setting, because the default job would occupy a cluster that others share.
 func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0 && (f.job.File != "" || len(f.job.Overrides()) > 0):
 		return nil
 	case len(args) != 1 || args[0] == "":
-		return fmt.Errorf("%d arguments: want one folder of images, one job file such as examples/lenet.yaml, or flags such as --data photos", len(args))
-	case runs.IsFolder(args[0]) && !runs.Resumable(args[0]), objects.IsAddress(args[0]):
-		if err := f.job.TakeFolder(args[0]); err != nil {
-			return err
-		}
-		return f.job.DefaultToAuto(f.job.File)
+		return fmt.Errorf("%d arguments: want one folder of images, one job file such as examples/lenet.yaml, or flags such as --model lenet", len(args))
+	case !inputs.IsJobFile(args[0]) && !runs.Resumable(args[0]):
+		return f.job.TakeFolder(args[0])
 	case f.job.File != "":
 		return fmt.Errorf("%s and --job both name a job file: leave one out", platform.Quote(args[0]))
 	}
@@ -111,9 +103,7 @@ func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 
 func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	file, err := f.job.Read()
-	if errors.Is(err, fs.ErrNotExist) && filepath.Ext(f.job.File) == "" {
-		return failure.Usagef("there is no folder and no job file %s: check the path, or name a data set of the cluster with --data", platform.Quote(f.job.File))
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	var model *outfile.File

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
 	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 )
 
 // compareFlags are the flags of `model compare`.
@@ -127,7 +128,7 @@ func (f *compareFlags) withContender(c *cobra.Command, names []string, which int
 
 // isForeign reports whether a name looks like the weights of another program.
 func isForeign(c *cobra.Command, name string) bool {
-	pinned := prepare.PinOf(name) != "" && !rundir.Exists(name)
+	pinned := resolve.PinOf(name) != "" && !rundir.Exists(name)
 	bare := hub.EndsAsWeights(name) && !prepare.IsOurs(name)
 	return pinned || bare || prepare.IsPublished(c.Context(), name)
 }

@@ -25,6 +25,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -145,7 +146,7 @@ func (f *networkFlags) withModel(c *cobra.Command, name string, do func(namedMod
 	})
 	unreachable := !found && errors.As(err, new(*client.UnreachableError)) && !c.Flags().Changed("addr")
 	switch {
-	case (unreachable || !found && runs.NotFound(err)) && prepare.PinOf(name) != "":
+	case (unreachable || !found && runs.NotFound(err)) && resolve.PinOf(name) != "":
 		return f.withPublished(c, name, do)
 	case unreachable: // most likely a mistyped path
 		return failure.Usagef("%s is not a file or folder%s, and %v", platform.Quote(name), pinHint(name), err)

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
 	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
@@ -76,7 +77,7 @@ func (f *publishedFlags) open(c *cobra.Command, name string) (*scoring.Network, 
 
 // pinHint helps with a name that may have been meant as a model with published weights.
 func pinHint(name string) string {
-	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return prepare.PinOf(m) == "" })
+	pinned := slices.DeleteFunc(models.Names(), func(m string) bool { return resolve.PinOf(m) == "" })
 	if slices.Contains(models.Names(), name) {
 		return " (only " + strings.Join(pinned, ", ") + " have published weights)"
 	}

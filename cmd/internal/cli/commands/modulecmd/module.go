@@ -4,6 +4,7 @@ package modulecmd
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +31,7 @@ func Command() *cobra.Command {
 func inputCommand() *cobra.Command {
 	return jobCommand("input SETTING...", func(c *cobra.Command, settings []string, j *inputs.Job, o prepare.Opener) error {
 		f, err := j.Read()
-		if err == nil && f.Origin("model.name") == job.OriginEffort { // its input size is not the module's
+		if err == nil && slices.Contains([]job.Origin{job.OriginData, job.OriginEffort}, f.Origin("model.name")) { // the input size of a default network is not the module's
 			f, err = inputs.ReadJob(j.File, append(j.Overrides(), "model=lenet-relu"))
 		}
 		if err == nil {

@@ -14,7 +14,6 @@ import (
 	"convoy/internal/job/reading"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
-	"convoy/internal/prepare"
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
@@ -45,7 +44,7 @@ func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.
 	}
 	if a.flags == nil {
 		a.flags, _ = inputs.ParseJob(nil) // no flags are always valid
-	} else if f, err := a.flags.Read(); err == nil && !f.Gives("record") && !f.Recorded() {
+	} else if f, err := a.readFlags(a.flags.Arguments()); err == nil && !f.Gives("record") && !f.Recorded() {
 		a.typed = &f
 	}
 	return a
@@ -61,24 +60,25 @@ func (a adviser) first(changes []advice.Change) advice.Step {
 		if keys := a.leftOut(c); len(keys) > 0 {
 			c.What += " (without your " + strings.Join(keys, ", ") + ", which would not suit that job)"
 		}
-		return advice.Step{What: c.What, Args: append([]string{"train"}, withFolderArgument(args)...)}
+		return advice.Step{What: c.What, Args: append([]string{"train"}, a.withFolderArgument(args)...)}
 	}
 	return advice.Step{}
 }
 
-// withFolderArgument replaces --data FOLDER --model auto by the argument that stands for them.
-func withFolderArgument(args []string) []string {
-	data, model := slices.Index(args, "--data"), slices.Index(args, "--model")
-	if data < 0 || model < 0 || args[model+1] != jobfacts.AutoModel || slices.Contains(args, "--job") {
-		return args
-	}
-	short := []string{platform.Operand(args[data+1])}
-	for i, arg := range args {
-		if !slices.Contains([]int{data, data + 1, model, model + 1}, i) {
-			short = append(short, arg)
+// withFolderArgument writes a command as the manual does: with FOLDER in place of --data FOLDER, and without a
+// --model auto that is the default.
+func (a adviser) withFolderArgument(args []string) []string {
+	if i := slices.Index(args, "--model"); i >= 0 && args[i+1] == jobfacts.AutoModel {
+		short := slices.Delete(slices.Clone(args), i, i+2)
+		if f, err := a.readFlags(short); err == nil && f.Model == jobfacts.AutoModel {
+			args = short
 		}
 	}
-	return short
+	i := slices.Index(args, "--data")
+	if i < 0 || slices.Contains(args, "--data-dir") || flagMeantFor(args[i+1]) != "" {
+		return args
+	}
+	return slices.Concat([]string{platform.Operand(args[i+1])}, args[:i], args[i+2:])
 }
 
 // choseItsNetwork reports whether the user's model was auto.
@@ -98,8 +98,8 @@ func (a adviser) leftOut(c advice.Change) []string {
 // changesJob reports whether flags give a job that can be trained, and that differs from the run's. With longer,
 // it must have more epochs.
 func (a adviser) changesJob(args []string, longer bool) bool {
-	was, errWas := readFlags(a.arguments(nil))
-	changed, err := readFlags(args)
+	was, errWas := a.readFlags(a.arguments(nil))
+	changed, err := a.readFlags(args)
 	if cmp.Or(errWas, err) != nil {
 		return false
 	}
@@ -114,12 +114,17 @@ func (a adviser) changesJob(args []string, longer bool) bool {
 	return err == nil && after.Hash() != before.Hash() && (!longer || after.Epochs > before.Epochs)
 }
 
-func readFlags(args []string) (job.File, error) {
+// readFlags returns the job of some flags, with the defaults for the run's kind of data set.
+func (a adviser) readFlags(args []string) (job.File, error) {
 	flags, err := inputs.ParseJob(args)
 	if err != nil {
 		return job.File{}, err
 	}
-	return flags.Read()
+	f, err := flags.Read()
+	if err != nil {
+		return f, err
+	}
+	return a.precedent.OnSameData(f)
 }
 
 // arguments returns the flags of the run's job, without some keys. No flag can remove a key from a job file,
@@ -167,9 +172,11 @@ func flagsOfTask(f job.File) []string {
 			args = append(args, flag...)
 		}
 	}
-	pinned := f.Weights.From != "" && f.Weights.From == prepare.PinOf(f.Model)
+	pin, teaching := resolve.PinOf(f.Model), jobfacts.IsTeachingSet(f.Data.Name)
+	pinned := f.Weights.From != "" && f.Weights.From == pin
 	add(f.Model != job.Listed, "--model", f.Model)
-	add(pinned, "--pretrained")
+	add(pinned && teaching, "--pretrained")
+	add(f.Weights.From == "" && !teaching && (pin != "" || f.Model == job.Listed), "--pretrained=false")
 	add(f.Weights.From != "" && !pinned, "--weights", f.Weights.From)
 	add(f.Teacher.From != "", "--teacher", f.Teacher.From)
 	add(f.Data.UnlabelledDir != "", "--unlabelled-data", f.Data.UnlabelledDir)

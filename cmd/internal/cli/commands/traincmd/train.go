@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,8 +66,11 @@ training images, and trains the best one. --effort 2 to 4 spends more time for a
 more accurate model. Without arguments it trains a small network on built-in
 digits.
 
-FOLDER stands for --data FOLDER --model auto. To choose the network yourself,
-add --model, and --pretrained to fine-tune its downloaded weights.
+FOLDER is the same as --data FOLDER, so it may also be an archive, an s3://
+address or a data set's name. To choose the network yourself, add --model. It
+starts from its published weights if it has some. --pretrained=false trains from
+scratch, and downloads nothing. The teaching sets, which are digits and those of
+` + "`data fetch`" + `, train from scratch by default.
 
 Progress goes to stderr and the result to stdout. The run's folder has the model
 and everything that --resume needs. Ctrl-C saves the current step and exits;
@@ -95,7 +96,8 @@ for one.`,
   coordinator train photos
   coordinator train photos --effort 2
   coordinator train photos --dry-run
-  coordinator train photos --model resnet18 --pretrained
+  coordinator train photos --model resnet18
+  coordinator train photos --pretrained=false
   coordinator train photos --model resnet18 --device gpu
   coordinator train photos --weights timm/resnet50.a1_in1k
   coordinator train photos --share --plan-for 4
@@ -140,10 +142,7 @@ func (f *trainFlags) takeArgument(args []string) error {
 	if flag := flagMeantFor(args[0]); flag != "" {
 		return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
 	}
-	if err := f.job.TakeFolder(args[0]); err != nil || f.resume != "" { // a run has its own model
-		return err
-	}
-	return f.job.DefaultToAuto(cmp.Or(f.sweep, f.job.File))
+	return f.job.TakeFolder(args[0])
 }
 
 // flagMeantFor returns the flag of a run, a job file or a model, and "" for other arguments.
@@ -153,7 +152,7 @@ func flagMeantFor(arg string) string {
 	case runs.Resumable(arg):
 		return "--resume"
 	case runs.IsFolder(arg):
-	case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(arg))):
+	case inputs.IsJobFile(arg):
 		return "--job"
 	case isModel:
 		return "--model"
