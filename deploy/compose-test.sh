@@ -221,7 +221,7 @@ answers() { (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; }
 
 # photos_job ARG... trains on the host's folder through the client.
 photos_job() {
-	client job submit --data photos --resize 28 --epochs 2 --batch 4 --micro-batches 4 --no-progress "$@" \
+	client job submit photos --model lenet-relu --resize 28 --epochs 2 --batch 4 --micro-batches 4 --no-progress "$@" \
 		>"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
 }
 
@@ -303,7 +303,7 @@ cmp "$work/cluster.safetensors" "$(field model_file <"$work/train")" || die "the
 say "digest $here and the model file are the same"
 [ -z "${SHORT:-}" ] || exit 0
 
-digits=(job submit --data digits --out digits.safetensors)
+digits=(job submit digits --out digits.safetensors)
 client "${digits[@]}" >"$work/submit" 2>&1 || die "the client: $(cat "$work/submit")"
 go run ./test/manual/opening docs/guides/docker-compose.md "coordinator ${digits[*]}" <"$work/submit" || die "the guide shows other output"
 

@@ -1,7 +1,7 @@
 # Three coordinators, a NATS server and any number of workers on one machine, with keys.
 #
 #   docker compose -p convoy -f deploy/compose.yml up --detach
-#   docker compose -p convoy -f deploy/compose.yml run --rm coordinator job submit --data photos --pretrained --out model.safetensors
+#   docker compose -p convoy -f deploy/compose.yml run --rm coordinator job submit photos --out model.safetensors
 #
 # docs/reference/packages.md lists the variables. Written for Compose v2 and docker-compose 1.29
 # alike, hence without a version. An `up` without --build keeps an earlier release's images, so

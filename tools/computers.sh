@@ -12,7 +12,7 @@ net=10.0.0
 # shellcheck source=tools/namespaces.sh
 . "$(dirname "$0")/namespaces.sh"
 PATH=$BIN:$PATH
-shown="--data photos --pretrained --plan-for 4"
+shown="photos --plan-for 4"
 job=${JOB:---model lenet5 --epochs 2}
 [ -z "${PHOTOS:-}" ] || job=$shown
 export HF_HUB_CACHE=${HF_HUB_CACHE:-$work/weights}

@@ -2,7 +2,7 @@
 # Trains one run on all nodes of a job. Give it the flags of `coordinator train`, with an --out on a
 # shared file system. Options before the file's name override those below:
 #
-#   sbatch --nodes=8 --time=12:00:00 train.sbatch --data photos --pretrained --out runs/photos
+#   sbatch --nodes=8 --time=12:00:00 train.sbatch photos --out runs/photos
 #
 #SBATCH --job-name=convoy
 #SBATCH --nodes=3
