@@ -23,7 +23,7 @@ func images(train, height, width int) core.Manifest {
 // withEffort resolves a job on symmetric images, and checks that its job file gives the same recipe.
 func withEffort(t *testing.T, m core.Manifest, overrides string) (job.File, job.Recipe) {
 	t.Helper()
-	f, err := job.Parse([]byte("model: {pretrained: false}\ndata: photos\neffort: 2\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
+	f, err := job.Parse([]byte("data: cifar10\neffort: 2\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 // resolveOnPhotos resolves ResNet-18 with some overrides for 4,000 photos. choice is the winner of the model auto, or nil.
 func resolveOnPhotos(t *testing.T, overrides string, choice *jobfacts.Choice) (resolve.Resolution, error) {
 	t.Helper()
-	f, err := job.Parse([]byte("model: {name: resnet18, pretrained: false}\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
+	f, err := job.Parse([]byte("model: resnet18\ndata: cifar10\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
 	if err != nil {
 		return resolve.Resolution{}, err
 	}

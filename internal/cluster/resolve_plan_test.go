@@ -18,7 +18,7 @@ func photos(train int) core.Manifest {
 
 func parsed(t *testing.T, overrides string) job.File {
 	t.Helper()
-	f, err := job.Parse([]byte("model: {name: resnet18, pretrained: false}\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
+	f, err := job.Parse([]byte("model: resnet18\ndata: cifar10\ninput: {normalize: unit}"), "job.yaml", strings.Fields(overrides)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -273,9 +273,6 @@ func (p *preparation) explain(context.Context) error {
 // startNote says what the job starts from, where the user may expect something else.
 func (p *preparation) startNote() notice.Notice {
 	switch f := p.File; {
-	case p.typed.HasDefaultWeights() && f.Gives("model.init") && f.Init != job.InitAuto:
-		return notice.Notef("default_weights", "%s starts from its published weights, so model.init applies only to its new layers", f.Model).
-			Advise("add `--pretrained=false` to initialise all layers")
 	case p.typed.HasDefaultWeights():
 		return notice.Detailf("default_weights", "%s starts from its published weights", f.Model).Advise("`--pretrained=false` trains it from scratch")
 	case p.Choice != nil, f.Gives("model.pretrained"), !advice.PhotosFromScratch(f, p.Set.Manifest.ForRecipe()):

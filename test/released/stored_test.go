@@ -58,7 +58,7 @@ func TestLargeNetworks(t *testing.T) { each(t, live(testLargeNetworks)) }
 
 func testLargeNetworks(t *testing.T, old *built) {
 	t.Run("run", func(t *testing.T) {
-		dir := testStoredRuns(t, old.release, "")
+		dir := testStoredRuns(t, old.release, "--model lenet-relu")
 		commandIn(t, dir)(old.programs, "model predict now/model.safetensors pictures/test/left/a.png") // despite its card
 	})
 	t.Run("interrupted run", func(t *testing.T) { testInterruptedRun(t, old.release, "--epochs", "3") })

@@ -31,7 +31,7 @@ func TestNormalisedNetworksHaveOneHash(t *testing.T) {
 				m.Name += "/8"
 			}
 			set := clustertest.Digits(10*steps-3, 4, 4<<20)
-			file := fmt.Sprintf("name: every\nmodel: %s\ninput: {resize: 32}\ndata: {name: small, dir: .}\nepochs: 1\nbatch: 10\nmicro_batches: 4\n", m.Name)
+			file := fmt.Sprintf("name: every\nmodel: {name: %s, pretrained: false}\ninput: {resize: 32}\ndata: {name: small, dir: .}\nepochs: 1\nbatch: 10\nmicro_batches: 4\n", m.Name)
 			digests := map[string][]int{}
 			for _, cfg := range []clustertest.Config{{Workers: 1}, {Workers: 2}, {Workers: 3, Replicas: 3}} {
 				t.Run(fmt.Sprint(cfg.Workers), func(t *testing.T) {

@@ -26,7 +26,7 @@ func TestAdviceForMachines(t *testing.T) {
 		{"model.freeze=backbone", 4000, 8, 8, ""},
 		{"simulate_compute_ms=5", 100, 4, 2, ""},
 	} {
-		f, err := job.Parse([]byte("model: {pretrained: true}\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(c.overrides)...)
+		f, err := job.Parse([]byte("model: resnet18\ndata: photos\ninput: {normalize: unit}"), "job.yaml", strings.Fields(c.overrides)...)
 		if err != nil {
 			t.Fatal(err)
 		}

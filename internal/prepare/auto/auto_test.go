@@ -34,7 +34,6 @@ func TestBudget(t *testing.T) {
 		{50_000, 32, "input.resize=224", "112 128 0"}, // the typed size takes the place of these
 		{1_000_000, 128, "", "112 128 0"},
 		{500, 500, "effort=2", "224 160 0"},
-		{50, 32, "model.pretrained=false", "0"},
 		{300, 32, "teacher=big", "128 0"},
 	} {
 		typed, err := job.ParseOverrides(strings.Fields("model=auto " + c.overrides)...)

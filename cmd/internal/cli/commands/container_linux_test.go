@@ -82,6 +82,7 @@ var noOutputs = []string{
 	"--corrections", "--format", "--group-pattern", "--http-cert", "--http-key", "--job", "--label-pattern", "--target-column", "--labels", "--resume", "--sweep",
 	"--teacher", "--test-from", "--test-split", "--tls", "--token-file", "--train-from", "--unlabelled-data", "--val-from", "--webhook-secret-file", "--weights",
 	"--weights-key", "--worker-bin", "RUN|JOB|FILE",
+	"bench cores [FOLDER]", "bench scaling [FOLDER]",
 	"cluster recover --store", "cluster restore FILE", "data import --name", "data import --resize", "data verify DIR", "doctor --store",
 	"job submit [FOLDER|FILE]", "job sweep FILE", "keys add DIR", "keys list DIR", "keys revoke DIR", "token enable DIR", "train [FOLDER]",
 }
