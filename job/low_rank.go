@@ -48,8 +48,8 @@ func (f File) lowRankConflict() error {
 		return errors.New("low_rank cannot be combined with the weight decay of optimizer adam, which is added to the full gradient: " +
 			"set optimizer.type to adamw, or optimizer.weight_decay to 0")
 	case o.Type == "":
-		return errors.New("low_rank needs optimizer adamw, adam or muon, but the job's learning rate or momentum makes it use sgd: " +
-			"leave those out, or set optimizer.type with a learning rate that suits it")
+		return errors.New("low_rank needs optimizer adamw, adam or muon, but the job's momentum or dampening makes it use sgd: " +
+			"leave that out, or set optimizer.type")
 	}
 	return fmt.Errorf("low_rank needs optimizer adamw, adam or muon, not %s, because it replaces their update of wide layers: "+
 		"set optimizer.type to one of them, with a learning rate that suits it, or leave out low_rank", o.kind().name)

@@ -53,6 +53,7 @@ func (f *draft) chooseModuleTraining() {
 	batch := max(min(batchFor(d), 2*freshBatch), 2*normalisedMicroBatch, f.MicroBatches, f.weightedBatch(d))
 	choose(f, OriginData, "batch", &f.Batch, batch)
 	f.chooseMicroBatches(OriginWeights, examples)
+	choose(f, OriginWeights, "checkpoint.keep", &f.Checkpoint.Keep, 1)
 	if !f.fromScript() {
 		f.chooseFresh(d)
 		return

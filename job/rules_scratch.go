@@ -42,7 +42,7 @@ func (f *draft) chooseNormalize(s Defaults) {
 	}
 	choose(f, OriginModel, "input.normalize", &in.Normalize, s.Normalize)
 	hasOwnRange := f.Gives("input.normalize") && (f.Gives("input.low") || f.Gives("input.high"))
-	if in.Normalize == s.Normalize && !hasOwnRange { // the missing end of a typed range is 0
+	if in.Normalize == NormalizeRange && s.Normalize == NormalizeRange && !hasOwnRange { // the missing end of a typed range is 0
 		choose(f, OriginModel, "input.low", &in.Low, s.Low)
 		choose(f, OriginModel, "input.high", &in.High, s.High)
 	}

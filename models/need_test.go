@@ -19,7 +19,11 @@ func recipeOf(t *testing.T, file string) job.Recipe {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f.Recipe(set.Manifest.ForRecipe())
+	d := set.Manifest.ForRecipe()
+	if f, _, err = job.Resolve(f, job.Facts{Data: &d}); err != nil {
+		t.Fatal(err)
+	}
+	return f.Recipe(d)
 }
 
 // TestNeed compares what is reckoned with the largest size of the processes as Linux

@@ -150,6 +150,8 @@ func (p *previousRun) extended(overrides []string) (job.File, error) {
 	switch {
 	case other:
 		return file, fmt.Errorf("--resume continues with the weights of %s: leave out --weights and --pretrained, or --resume", platform.Quote(p.run))
+	case file.MaxSteps > 0:
+		return file, errors.New("--max-steps shortens a new job: leave it out, or --resume")
 	case !names(overrides, "epochs"):
 		return file, fmt.Errorf("%s has trained %d epochs: give the total of the new job with --epochs, for example --epochs %d", platform.Quote(p.run), p.epochs, 2*p.epochs)
 	case file.Epochs <= p.epochs:

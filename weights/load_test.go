@@ -183,7 +183,7 @@ func TestOwnInputIsKept(t *testing.T) {
 
 func TestMissingStatistics(t *testing.T) {
 	s := source(t, "0=4x3x1x1 1=4")
-	loaded(t, normalised+"optimizer: {lr: 0.1}", s)
+	loaded(t, normalised+"stages: none", s)
 	for _, keeps := range []string{strings.Replace(normalised, "]}", "], freeze: backbone}", 1), normalised + "stages: [{statistics: given}]"} {
 		if _, err := load(t, keeps, s); err == nil || !strings.Contains(err.Error(), "1 gets no running statistics") {
 			t.Errorf("%s: %v", keeps, err)

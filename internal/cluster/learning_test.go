@@ -11,6 +11,7 @@ import (
 	"convoy/internal/cluster/state"
 	"convoy/internal/data/core"
 	"convoy/internal/numeric/tree"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/test/skip"
 	"convoy/job"
 	"convoy/kernels"
@@ -99,6 +100,7 @@ func (c training) reaches(t *testing.T, accuracy float64) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	f = resolve.FillDefaultsUnchecked(f, job.Data{}) // the defaults for the whole set, of which the test draws a part
 	got := trained(t, f, fewDigits(c.steps*batch, test))
 	t.Logf("%.1f %% of the test examples are right after %d steps", 100*got, c.steps)
 	if got < accuracy {

@@ -8,6 +8,7 @@ import (
 
 	"convoy/internal/data/core"
 	"convoy/internal/jobfacts"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/test/skip"
 	"convoy/internal/zoo"
 	"convoy/job"
@@ -125,7 +126,7 @@ func TestARecordTakesNoEffort(t *testing.T) {
 func TestAnotherOptimizerDropsMuonsRates(t *testing.T) {
 	muon, _ := withEffort(t, images(300, 32, 32), "")
 	f, err := job.Parse(muon.YAML(), "job.yaml", "optimizer=adam")
-	if o := f.Optimizer; err != nil || o.LR != 0.001 || o.WeightDecay != 0 || muon.Optimizer.WeightDecay == 0 {
+	if o := resolve.FillDefaultsUnchecked(f, job.Data{}).Optimizer; err != nil || o.LR != 0.001 || o.WeightDecay != 0 || muon.Optimizer.WeightDecay == 0 {
 		t.Errorf("got %+v, %v", o, err)
 	}
 }

@@ -30,7 +30,6 @@ func TestLowRankRefusals(t *testing.T) {
 		"low_rank=513":               "want 0 to 512",
 		"low_rank=8 local_steps=4":   "cannot be combined with local_steps",
 		"low_rank=8 optimizer=sgd":   "needs optimizer adamw, adam or muon, not sgd",
-		"low_rank=8 optimizer.lr=1":  "makes it use sgd",
 		"low_rank=231":               "the largest usable rank is 230",
 		"low_rank=32 model=resnet20": "the largest usable rank is 28",
 

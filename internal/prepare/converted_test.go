@@ -49,19 +49,20 @@ func TestConvertedModules(t *testing.T) {
 		overrides  string
 		has, lacks []string // in the job file, the notes or the error
 	}{
-		"untrained":      {has: []string{"name: mynet", "type: adamw", "lr: 0.0036", "warmup_steps: 281", "1×28×28, with values from 0 to 1"}, lacks: []string{"stages", "new, because"}},
-		"own rate":       {overrides: "optimizer.lr=0.01", has: []string{"type: adamw", "lr: 0.01\n"}},
-		"own optimizer":  {changes: pretrained, overrides: "optimizer.lr=0.01 optimizer.type=sgd", has: []string{"momentum: 0\n", "type: constant"}, lacks: []string{"\nstages"}},
-		"pretrained":     {changes: pretrained, has: []string{"freeze: [backbone]", "epochs: 5\n"}, lacks: []string{"new weights"}},
-		"misleading":     {head: 1, changes: pretrained, has: []string{"backbone.fc starts from new weights"}},
-		"frozen":         {changes: []string{`[],`, `["module"],`}, has: []string{"frozen layers: module"}},
-		"other classes":  {changes: []string{"10", "7"}, has: []string{"out: 10"}},
-		"exact classes":  {changes: []string{"10", "7", `"exact": false`, `"exact": true`}, has: []string{"7 outputs, but the data has 10"}},
-		"other model":    {overrides: "model=lenet", has: []string{"has the layers of MyNet"}},
-		"later format":   {changes: []string{`module": 1`, `module": 2`}, has: []string{"another release"}},
-		"no layers":      {changes: []string{`"layers"`, `"other"`}, has: []string{"it has no layers"}},
-		"unknown layer":  {changes: []string{`"conv"`, `"elu"`}, has: []string{"config.json of", `unknown type "elu"`}},
-		"other settings": {changes: []string{"input.resize=28", "data.dir=/"}, has: []string{"input takes only"}},
+		"untrained":       {has: []string{"name: mynet", "type: adamw", "lr: 0.0036", "warmup_steps: 281", "1×28×28, with values from 0 to 1"}, lacks: []string{"stages", "new, because"}},
+		"own rate":        {overrides: "optimizer.lr=0.01", has: []string{"type: adamw", "lr: 0.01\n"}},
+		"own optimizer":   {changes: []string{`"pretrained": false`, `"pretrained": true, "script": true`}, overrides: "optimizer.lr=0.01 optimizer.type=sgd", has: []string{"momentum: 0\n", "type: constant"}, lacks: []string{"\nstages"}},
+		"named optimizer": {changes: pretrained, overrides: "optimizer.lr=0.01 optimizer.type=sgd", has: []string{"momentum: 0.9\n", "type: linear"}},
+		"pretrained":      {changes: pretrained, has: []string{"freeze: [backbone]", "epochs: 5\n"}, lacks: []string{"new weights"}},
+		"misleading":      {head: 1, changes: pretrained, has: []string{"backbone.fc starts from new weights"}},
+		"frozen":          {changes: []string{`[],`, `["module"],`}, has: []string{"frozen layers: module"}},
+		"other classes":   {changes: []string{"10", "7"}, has: []string{"out: 10"}},
+		"exact classes":   {changes: []string{"10", "7", `"exact": false`, `"exact": true`}, has: []string{"7 outputs, but the data has 10"}},
+		"other model":     {overrides: "model=lenet", has: []string{"has the layers of MyNet"}},
+		"later format":    {changes: []string{`module": 1`, `module": 2`}, has: []string{"another release"}},
+		"no layers":       {changes: []string{`"layers"`, `"other"`}, has: []string{"it has no layers"}},
+		"unknown layer":   {changes: []string{`"conv"`, `"elu"`}, has: []string{"config.json of", `unknown type "elu"`}},
+		"other settings":  {changes: []string{"input.resize=28", "data.dir=/"}, has: []string{"input takes only"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, err := job.ParseOverrides(append(strings.Fields(c.overrides), "model.weights="+convertedFolder(t, c.head, c.changes...))...)

@@ -37,6 +37,9 @@ func TestBetter(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := job.Data{Channels: c.channels, Height: 32, Width: 32, Train: c.train, Classes: 10}
+		if f, _, err = job.Resolve(f, job.Facts{Data: &d}); err != nil {
+			t.Fatal(err)
+		}
 		scores := &api.Scores{Accuracy: c.accuracy}
 		got := lastFlags(advice.Auto(f, d, scores)) + lastFlags(advice.Better(f, d, scores, "run"))
 		if advice.LacksImages(f, d, scores) {

@@ -16,6 +16,7 @@ torch.set_num_threads(1)  # on a busy machine, its threads spend most of their t
 CLASSES = 10
 ONE_STEP = {
     "optimizer": "sgd",
+    "clip_norm": 0,
     "epochs": 1,
     "batch": CLASSES,
     "micro_batches": 1,
@@ -57,8 +58,9 @@ def awaken(net, images):
 def stepped(net, images, labels, lr, dtype):
     net = copy.deepcopy(net).to(dtype).train()
     for part in net.modules():
-        if isinstance(part, nn.modules.batchnorm._BatchNorm) and not part.weight.requires_grad:
-            part.eval()
+        if isinstance(part, nn.modules.batchnorm._BatchNorm):
+            part.momentum = max(part.momentum, 0.1)  # as for any untrained module without an optimizer object
+            part.train(part.weight.requires_grad)
     F.cross_entropy(net(images.to(dtype) / 255), labels).backward()
     torch.optim.SGD(net.parameters(), lr=lr).step()
     return net

@@ -42,7 +42,7 @@ def train(net, y, **flags):
 )
 def test_a_step_with_one_logit_equals_pytorchs(end, loss, positive):
     net, y = Net(1, end), (LEVELS[:, 0] > 100).float()
-    run = train(net, y, positive=positive, optimizer="sgd", lr=0.5, epochs=1, batch=160)
+    run = train(net, y, positive=positive, optimizer="sgd", lr=0.5, clip_norm=0, epochs=1, batch=160)
     expected = loss(net(X[:160] / 255), (1 - y if positive == 0 else y)[:160])
     expected.backward()
     torch.optim.SGD(net.parameters(), 0.5).step()

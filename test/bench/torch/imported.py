@@ -53,7 +53,7 @@ def speed(name: str, turns: int, seconds: float) -> None:
         split: (torch.randint(256, (n, 3, side, side), dtype=torch.uint8), torch.arange(n) % CLASSES)
         for split, n in counts.items()
     }
-    job = {"data": data, "epochs": 1, "batch": BATCH, "optimizer": "sgd", "lr": 0.001}
+    job = {"data": data, "epochs": 1, "batch": BATCH, "optimizer": "sgd", "lr": 0.001, "momentum": 0, "clip_norm": 0}
     models = [("imported", {"model": module(name, CLASSES)})]
     if name == "resnet18":  # with the same micro-batches
         models.append(("built-in", {"model": name, "micro_batches": 2}))

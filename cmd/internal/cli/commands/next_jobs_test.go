@@ -93,11 +93,20 @@ func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 	wantAdvisedJobs(t, "--job own.yaml --seed 2", "./noise --model lenet5 "+spelled, "./noise --set augment.flip=false --seed 2")
 }
 
+func TestATrialIsToldOfTheWholeJob(t *testing.T) {
+	amongNoise(t)
+	const flags = "--model lenet5 --data noise --resize 32 --batch 8"
+	printed := wantAdvisedJobs(t, flags+" --max-steps 2", flags)
+	if !strings.Contains(printed, "train the whole job") || !strings.Contains(printed, "shortened it to 2 of") {
+		t.Errorf("the trial's result:\n%s", printed)
+	}
+}
+
 func TestFailedRunIsToldHowToLearn(t *testing.T) {
 	skip.Long(t)
 	amongFiles(t)
 	const flags = "--model lenet --epochs 1"
-	printed := wantAdvisedJobs(t, flags+" --lr 0.1", flags)
+	printed := wantAdvisedJobs(t, flags+" --lr 1e-6", flags)
 	_, list, _ := strings.Cut(printed, "What next?")
 	if !strings.HasPrefix(list, "\n  train with the defaults") || regexp.MustCompile("calibrate|export|serve").MatchString(list) {
 		t.Errorf("the steps after a failed training:%s", list)

@@ -125,6 +125,7 @@ func TestContinueRefuses(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"run --epochs 2", "run has already trained 2 epochs"},
 		{"run --epochs 1", "run has already trained 2 epochs"},
+		{"run --epochs 4 --max-steps 2", "--max-steps shortens a new job"},
 		{"run --lr 0.1", "give the total of the new job with --epochs"},
 		{"run/model.safetensors " + data, "give the total of the new job with --epochs"},
 		{"run --epochs 4 --set model={layers:[{type:flatten},{type:linear,out:10}]}", "does not fit"},

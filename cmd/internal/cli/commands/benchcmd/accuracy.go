@@ -28,7 +28,7 @@ func (f *scalingOptions) toAccuracy(c *cobra.Command, args []string) error {
 	refused := firstGiven(c, "mode", "wire", "wire-unit", "simulate-compute")
 	f.curves.sets = f.job.Overrides()
 	if len(args) > 0 {
-		refused = cmp.Or(f.givenJobFlag(c, append(readingFlags(), "model", "set", "job", "effort", "plan-for")...), refused)
+		refused = cmp.Or(f.givenJobFlag(c, append(readingFlags(), "model", "set", "job", "effort", "plan-for", "max-steps")...), refused)
 		g.Model = textOf(c, "model")
 	}
 	if g.Model != "" { // it only replaces the network that is timed

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/formats/picture"
 	"convoy/internal/job/reading"
 	"convoy/internal/prepare"
+	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -211,6 +212,7 @@ func (f sampleFlags) preparation(m data.Manifest) (*data.Preparation, error) {
 	}
 	file, err := prepare.ReadJobFile(f.augment, nil)
 	if err == nil {
+		file = resolve.FillDefaultsUnchecked(file, m.ForRecipe())
 		err = file.Fits(m.ForRecipe())
 	}
 	if err != nil {

@@ -255,7 +255,7 @@ func (s *summaryFlags) ofJobFile(c *cobra.Command, path string) (models.Model, e
 	if err != nil {
 		return m, err
 	}
-	return m, s.adopt(c.Flags(), f.Recipe(d))
+	return m, s.adopt(c.Flags(), resolve.FillDefaultsUnchecked(f, d).Recipe(d))
 }
 
 // adopt fills the settings that the flags leave unset from a recipe.

@@ -123,16 +123,23 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 
 // printNextSteps names the few steps that matter most for a finished run: how to get a better model
 // or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
-// A run that has failed to learn is told first how to train, and never how to calibrate or deploy.
+// A trial, or a run that has failed to learn, is told first how to train, and never how to calibrate or deploy.
 func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *train.Result) {
 	dir, next := res.Dir, cli.WhatNext(out)
 	path := filepath.Join(dir, rundir.JobFile)
 	record, errFile := prepare.ReadJobFile(path, nil)
 	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
 	r, errRecipe := job.ParseRecipe(canonical)
-	failed := cautions.FailedToLearn(res.Advice, res.Cautions)
+	isTrial := slices.ContainsFunc(res.Cautions, func(c cautions.Caution) bool { return c.Kind == "cut_short" })
+	failed := isTrial || cautions.FailedToLearn(res.Advice, res.Cautions)
 	var learn, compare, auto, longer, better, folds advice.Step
-	if errFile == nil && errRecipe == nil {
+	switch {
+	case errFile != nil || errRecipe != nil:
+	case isTrial: // its scores say little about the whole job
+		if a := newAdviser(ctx, dir, record, &f.job, f.prepared); a.typed != nil {
+			learn = a.first([]advice.Change{{What: "train the whole job", Without: []string{"max_steps"}}})
+		}
+	default:
 		record.Data.Dir = nearby(record.Data.Dir)
 		compare = compareStep(res, record)
 		a, scores := newAdviser(ctx, dir, record, &f.job, f.prepared), decidingScores(res)
