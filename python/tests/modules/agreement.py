@@ -17,6 +17,7 @@ CLASSES = 10
 ONE_STEP = {
     "optimizer": "sgd",
     "clip_norm": 0,
+    "pretrained": False,
     "epochs": 1,
     "batch": CLASSES,
     "micro_batches": 1,
