@@ -43,17 +43,19 @@ func TestAJobGoesOnFromAnothersState(t *testing.T) {
 	const settings = `model: lenet-relu
 data: {name: small, dir: .}
 batch: 4
-optimizer: {lr: 0.05, momentum: 0.9}
+input: {normalize: auto}
+optimizer: {lr: 0.05, momentum: 0.9, clip_norm: 0}
 augment: {shift: 1}
 `
-	want := clustertest.Alone(t, settings+"epochs: 9\n")
+	const constant = "schedule: constant\n" // another schedule depends on the number of epochs
+	want := clustertest.Alone(t, settings+constant+"epochs: 9\n")
 	short := clustertest.Start(t, clustertest.Config{Workers: 1})
-	start, blob := startOf(short, short.WaitDone(short.Submit(settings+"epochs: 2\n", clustertest.Small())).Job, 2)
+	start, blob := startOf(short, short.WaitDone(short.Submit(settings+constant+"epochs: 2\n", clustertest.Small())).Job, 2)
 
 	c := clustertest.Start(t, clustertest.Config{Replicas: 3, Workers: 2, ChunkFloats: 4096})
 	ctx, _ := testenv.PatientContext(t)
 	c.Must(c.Client.PutBlob(ctx, blob), "upload the state")
-	file := settings + fmt.Sprintf("epochs: 9\nschedule: {start: {epochs: 2, state: %q, manifest: %q}}\n", start.State, start.Manifest)
+	file := settings + fmt.Sprintf("epochs: 9\nschedule: {type: constant, start: {epochs: 2, state: %q, manifest: %q}}\n", start.State, start.Manifest)
 	id := c.Submit(file+"checkpoint: {every: 1000}\n", clustertest.Small())
 	c.WaitStep(id, 3)
 	c.Kill(c.Leader())

@@ -38,7 +38,7 @@ func TestLeftOutChannels(t *testing.T) {
 	}
 	covered(t, "model eval first", "partly_read")
 	says(t, 0, "data import cells -o imported")
-	covered(t, briefly+"imported --normalize unit", "")
+	covered(t, briefly+"imported", "")
 
 	covered(t, briefly+"cells --out both", "")
 	says(t, 0, "model eval both", "AUC 1.000")

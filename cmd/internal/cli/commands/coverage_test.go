@@ -30,7 +30,7 @@ func advisedFlags(c cautions.Caution) string {
 	return " " + strings.NewReplacer("'", "", `"`, "").Replace(strings.Split(c.Text, "`")[1])
 }
 
-const briefly = "train --model lenet --resize 28 --lr 0.01 --batch 8 --epochs 1 --threads 1 --data "
+const briefly = "train --model lenet --resize 28 --normalize auto --lr 0.01 --batch 8 --epochs 1 --threads 1 --data "
 
 // patientPhotos writes three photos of each patient from first to end-1.
 func patientPhotos(t *testing.T, dir string, colours, first, end int) {

@@ -99,9 +99,7 @@ func TestTrainFromPublishedWeights(t *testing.T) {
 	wantAll(t, 0, "job sweep sweep.yaml --dry-run -o json", `"lenet"`)
 	wantAll(t, 0, "job submit job.yaml --dry-run --weights net", "no licence is stated", "fit: crop")
 	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors", "fit: crop")
-	if out := wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors --set optimizer.lr=0.1", "is not used"); strings.Contains(out, "fit:") {
-		t.Errorf("a job that says all has changed:\n%s", out)
-	}
+	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors --set optimizer.lr=0.1", "fit: crop")
 	if r, _ := trained(t, strings.Fields("train --data set --weights net --epochs 1 --freeze backbone --out folder -o json")...); r.Digest != first.Digest {
 		t.Errorf("digest %s from the folder, %s from the repository", r.Digest, first.Digest)
 	}
