@@ -21,7 +21,8 @@ func (o Opener) forItsData(ctx context.Context, typed job.File) (job.File, error
 	r := resolve.NewResolution(typed)
 	r.Offer(jobfacts.NeedSetKind, func(r *resolve.Resolution) error {
 		teaching, err := o.isTeachingSet(ctx, typed)
-		if r.Facts.SetKind = jobfacts.OwnImages; teaching {
+		r.Facts.SetKind = jobfacts.OwnImages
+		if teaching {
 			r.Facts.SetKind = jobfacts.TeachingSet
 		}
 		return err

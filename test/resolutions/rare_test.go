@@ -16,7 +16,7 @@ import (
 // rareCases reach the rules that the recorded seeds miss, because several unlikely draws would have to coincide.
 var rareCases = []entryPoint{
 	{"an empty input.fit leaves the choice to the images", func(c *combination) {
-		c.prepare("photos", "input.resize=16", "input.fit=")
+		c.prepare("photos", "model=lenet-relu", "input.resize=16", "input.fit=")
 	}},
 	{"folds that train only the head need no jobs", func(c *combination) {
 		c.cachePinned("tiny-probe")
@@ -56,8 +56,14 @@ var rareCases = []entryPoint{
 	{"a coordinator lacks what the client must load", func(c *combination) {
 		c.set = dataSetNamed("colour")
 		m, digest := c.drawManifest(), strings.Repeat("1", 64)
-		for _, setting := range []string{"effort=1", "teacher=runs/first", "model.loaded={digest: '" + digest + "', manifest: '" + digest + "'}"} {
-			f, recipe, err := resolve.Job(c.flags("colour", setting), m)
+		for _, settings := range [][]string{
+			{},
+			{"model=tiny-resnet"},
+			{"model.pretrained=false"},
+			{"model=lenet-relu", "teacher=runs/first"},
+			{"model.loaded={digest: '" + digest + "', manifest: '" + digest + "'}"},
+		} {
+			f, recipe, err := resolve.Job(c.flags("colour", settings...), m)
 			if !c.failed(err) {
 				c.failed(resolve.CheckWeightsLoaded(f, recipe))
 			}
