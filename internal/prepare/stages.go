@@ -278,8 +278,12 @@ func (p *preparation) startNote() notice.Notice {
 	case p.Choice != nil, f.Gives("model.pretrained"), !advice.PhotosFromScratch(f, p.Set.Manifest.ForRecipe()):
 		return notice.Notice{}
 	}
+	command := "coordinator train FOLDER"
+	if name := p.Set.Manifest.Name; jobfacts.IsTeachingSet(name) {
+		command = "coordinator train " + name + " --model auto"
+	}
 	return notice.Notef("from_scratch", "the network starts from random weights").
-		Advise("on photos, `--model auto` is usually far more accurate, because it tries pretrained networks too")
+		Advise("on photos, `%s` is usually far more accurate, because it tries pretrained networks too", command)
 }
 
 // caution tells of the cautions about the settings and the set. Those with figures wait for the result, unless
