@@ -21,6 +21,7 @@ func DryRun(ctx context.Context, file job.File, o Options, shared bool) (*prepar
 			s.tellStart(start)
 		}
 		s.warnAboutWorkers(j.File)
+		s.estimate(ctx, j, true)
 		return &j, nil
 	})
 }

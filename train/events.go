@@ -2,7 +2,7 @@ package train
 
 import "convoy/api"
 
-// An Event is a [Note], [Warning], [Progress], [Shared], [Started], [Step], [SweepStarted],
+// An Event is a [Note], [Warning], [Progress], [Shared], [Estimated], [Started], [Step], [SweepStarted],
 // [TrialEvaluated] or [TrialEnded]. Later releases may add others.
 type Event interface{ event() }
 

@@ -83,7 +83,7 @@ func (r *run) result(c localCluster, dir string, s *api.JobStatus) (*Result, err
 		Job: s.GetJob(), Model: r.file.Model, DataJSON: r.about, Images: runs.AccountOf(s), ModelChoice: runs.ModelChoiceIn(s),
 		Recipe: json.RawMessage(s.GetRecipe()), RecipeHash: s.GetRecipeHash(),
 		Workers: r.Workers, WorkersUsed: s.GetWorkersUsed(), DeviceNotes: r.deviceNotesSoFar(),
-		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(),
+		Epochs: s.GetEpoch(), Steps: s.GetTrainingSteps(), ImagesPerSecond: h.ImagesPerSecond(), EstimatedSeconds: r.estimated.Seconds(),
 		TrainLoss: s.GetTrainLoss(), TestAccuracy: s.GetTestAccuracy(), TestLoss: s.GetTestLoss(), Digest: s.GetDigest(),
 		Best: runs.BestOf(s), StoppedEarly: s.GetStoppedEarly(), Reason: s.GetReason(), History: h.JSON(),
 		Thresholds: h.Thresholds(s.GetEpoch()), Cautions: cautions.OfJobs(s), Unfamiliar: s.GetUnfamiliar(),

@@ -31,6 +31,7 @@ func Run(ctx context.Context, file job.File, o Options) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
+		s.estimate(ctx, j, false)
 		if file.Schedule.Start != (job.Start{}) {
 			return s.trainContinued(ctx, j)
 		}

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"convoy/client"
 	"convoy/internal/cluster/compute"
@@ -55,6 +56,9 @@ type Options struct {
 	// Share, if not nil, lets workers of other machines join through this listener, always with TLS.
 	// The event [Shared] has their token. The caller closes the listener if the call has not.
 	Share net.Listener
+	// Estimate makes a new run of one job estimate its duration first, by timing a few steps. The event [Estimated] has
+	// the result.
+	Estimate bool
 	// Events receives the run's events, one at a time. The steps do not wait for it.
 	Events func(Event)
 	// Notices, if not nil, receives the notices of all weights, before the training starts. They then cause
@@ -103,14 +107,16 @@ var (
 
 // session is one call of this package.
 type session struct {
-	Options  // Dir is empty until the folder is made, unless the caller has named it
-	source   prepare.Opener
-	movedTo  string                         // the new place of a resumed run's set, or ""
-	scores   *compute.EvaluationOutputCache // of the cluster's workers
-	emitting sync.Mutex
-	seen     notice.Seen
-	told     notice.List
-	loop     epochLoop
+	Options     // Dir is empty until the folder is made, unless the caller has named it
+	source      prepare.Opener
+	movedTo     string                         // the new place of a resumed run's set, or ""
+	scores      *compute.EvaluationOutputCache // of the cluster's workers
+	emitting    sync.Mutex
+	seen        notice.Seen
+	told        notice.List
+	loop        epochLoop
+	estimated   time.Duration    // 0 without an estimate
+	preparation preparationTimer // emitting guards it
 	// deviceNotes says why networks have left Options.Device. emitting guards it, because workers add to it.
 	deviceNotes []string
 
@@ -123,13 +129,13 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 	if o.Workers < 0 || o.Threads < 0 {
 		return nil, failure.Usagef("%d workers with %d threads: want 0 (the default) or more of each", o.Workers, o.Threads)
 	}
-	s := &session{Options: o, seen: notice.Seen{}, othersMayJoin: o.Share != nil}
+	s := &session{Options: o, seen: notice.Seen{}, othersMayJoin: o.Share != nil, preparation: preparationTimer{began: time.Now()}}
 	s.loop.body = EpochBodyOf(ctx)
 	s.source = prepare.Opener{
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Device: o.Device, DeviceNote: s.noteDevice, Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage core.Stage, done, total int64) {
-			if stage != "" {
+			if s.countProgress(stage); stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})
 			}
 		},

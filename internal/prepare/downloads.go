@@ -105,13 +105,17 @@ func (o Opener) fetchCommand(address string) string {
 }
 
 // downloadsOf returns the names of the published weights that the trials of a sweep need.
-func downloadsOf(s job.Sweep) (names []string) {
+func (o Opener) downloadsOf(ctx context.Context, s job.Sweep) (names []string) {
 	for _, t := range s.Trials {
-		r := resolve.NewResolution(t.File)
+		f, err := o.forItsData(ctx, t.File)
+		if err != nil {
+			break // the trial's preparation reports it
+		}
+		r := resolve.NewResolution(f)
 		r.Facts.FindsWeights = true
-		if t.File.Model == jobfacts.AutoModel {
+		if f.Model == jobfacts.AutoModel {
 			names = append(names, jobfacts.AutoModel)
-		} else if r.Resolve() == nil && isRepository(r.File.Weights.From) { // the trial's preparation reports an error
+		} else if r.Resolve() == nil && isRepository(r.File.Weights.From) {
 			names = append(names, hub.NameIn(r.File.Weights.From))
 		}
 	}

@@ -132,7 +132,7 @@ func (o Opener) prepare(ctx context.Context, f job.File, u use) (Job, error) {
 
 // Sweep is Job for each trial.
 func (o Opener) Sweep(ctx context.Context, s job.Sweep) (Sweep, error) {
-	opened, c := Sweep{Sweep: s}, newCache(o.needing(downloadsOf(s)...))
+	opened, c := Sweep{Sweep: s}, newCache(o.needing(o.downloadsOf(ctx, s)...))
 	opened.Trials, c.trials = slices.Clone(s.Trials), true
 	var trials []*preparation
 	for i, t := range s.Trials { // before the data sets, which can take minutes

@@ -3,6 +3,7 @@ package prepare
 import (
 	"context"
 	"os"
+	"slices"
 
 	"convoy/client"
 	"convoy/data"
@@ -91,4 +92,11 @@ func ReadSweepFile(path string, overrides []string) (job.Sweep, error) {
 	}
 	s, err := job.ParseSweep(source, path, overrides...)
 	return s, failure.Usage(err)
+}
+
+// Caches reports whether the opener keeps the results of a stage, so that a second preparation of the job skips its work.
+// A trial of pretrained weights reports only the computation of their features as progress.
+func (o Opener) Caches(stage core.Stage) bool {
+	isProbe := slices.ContainsFunc(FetchableModels(), func(model string) bool { return stage == core.StageTry(model) })
+	return stage == core.StageDownload || isProbe && o.FeatureCache != "" || stage == core.StageDecode && o.PhotoCache != ""
 }

@@ -86,7 +86,8 @@ type Result struct {
 	Epochs              uint32            `json:"epochs"`
 	Steps               uint64            `json:"training_steps"` // of training
 	ImagesPerSecond     float64           `json:"images_per_second"`
-	TrainLoss           float64           `json:"train_loss"` // of the last step
+	EstimatedSeconds    float64           `json:"estimated_seconds,omitempty"` // for the whole command, as it said at the start
+	TrainLoss           float64           `json:"train_loss"`                  // of the last step
 	cautions.SplitRates                   // with a positive class
 	ValidationJSON                        // of the last state
 	TestAccuracy        float64           `json:"test_accuracy"` // of the last state, 0 to 1; NaN for regression

@@ -110,6 +110,13 @@ def test_a_dry_run_is_refused():
         convoy.train(dry_run=True)
 
 
+def test_a_dry_run_estimates_the_time(tmp_path):
+    plan = convoy.dry_run(max_steps=2, out=tmp_path / "run")
+    assert plan.estimated_seconds > 0
+    assert "epoch_examples" in plan.job_file
+    assert not (tmp_path / "run").exists()
+
+
 def test_other_commands(run):
     assert [job.digest for job in convoy.command("job list", run)] == [run.digest]
     assert len(convoy.command("job ledger", run)) > 1

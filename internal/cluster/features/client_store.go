@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 
 	"convoy/digest"
+	"convoy/internal/data/core"
 	"convoy/internal/numeric/floats"
 )
 
@@ -31,6 +32,24 @@ func OpenClientStore(dir string) *ClientStore {
 	// if deleting old feature files fails, the next job tries again
 	_ = f.store.evictToLimit(MaxStoreBytes)
 	return f
+}
+
+// ImageDigests returns the digest of each stored image in some shards of a set, by which the feature files know it.
+func ImageDigests(set *core.Set, shards []core.Shard) (all []digest.Sum, _ error) {
+	for _, shard := range shards {
+		content, err := set.Shard(shard)
+		if err != nil {
+			return nil, err
+		}
+		examples, err := core.ExamplesIn(content)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range examples {
+			all = append(all, e.Sum)
+		}
+	}
+	return all, nil
 }
 
 // LoadFeatures calls found with the index and the features of each image that has

@@ -90,7 +90,7 @@ func NewHeads(ctx context.Context, r job.Recipe, set *core.Set, weights *core.Bl
 	if h.labels, err = set.Labels(ctx, core.Train); err != nil {
 		return nil, err
 	}
-	if h.initial, err = initialState(h.net, r, weights); err != nil {
+	if h.initial, err = InitialState(h.net, r, weights); err != nil {
 		return nil, err
 	}
 	if err := h.gather(ctx, h.net.On(device, note), set, cache, pool); err != nil {

@@ -19,8 +19,11 @@ import (
 
 // This file trains the model of a fold in the calling goroutine, with the arithmetic of a job but without a cluster.
 
-// initialState returns state 0 of a recipe that starts from a blob of weights.
-func initialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, error) {
+// InitialState returns state 0 of a recipe. weights is the blob that it starts from, or nil.
+func InitialState(net *nn.Net, r job.Recipe, weights *core.Blob) (*optim.State, error) {
+	if weights == nil {
+		return models.Initial(r)
+	}
 	s := models.ZerosOf(net, r)
 	state.MarkWeightsAbsent(s.Params)
 	if err := state.LoadWarmStartState(r, weights, s); err != nil {
@@ -81,7 +84,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 		return nil, err
 	}
 	net = net.On(j.Device, j.DeviceNote)
-	initial, err := initialState(net, r, j.Folds[fold].Initial)
+	initial, err := InitialState(net, r, j.Folds[fold].Initial)
 	if err != nil {
 		return nil, err
 	}

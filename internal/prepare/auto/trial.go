@@ -92,7 +92,7 @@ func (t trial) probe(ctx context.Context, cacheDir string) (score, error) {
 
 // featureCache reads and writes the folder in which the job will look for the same features, and reports the progress.
 func (t trial) featureCache(dir string) (crossval.FeatureCache, error) {
-	images, err := imageDigests(t.Set)
+	images, err := features.ImageDigests(t.Set, lists.Where(t.Set.Manifest.Shards, func(s core.Shard) bool { return s.Split == core.Train }))
 	done, folder := 0, features.OpenClientStore(dir)
 	return crossval.FeatureCache{
 		Fetch: func(_ context.Context, shelf *compute.SharedFeatures, put func(int, []float32)) {
@@ -108,22 +108,6 @@ func (t trial) featureCache(dir string) (crossval.FeatureCache, error) {
 			t.report(done)
 		},
 	}, err
-}
-
-// imageDigests returns the digest of each stored training image, by which the feature cache knows it.
-func imageDigests(set *core.Set) (all []digest.Sum, _ error) {
-	for _, shard := range lists.Where(set.Manifest.Shards, func(s core.Shard) bool { return s.Split == core.Train }) {
-		content, err := set.Shard(shard)
-		if err != nil {
-			return nil, err
-		}
-		examples, err := core.ExamplesIn(content)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, lists.Map(examples, func(e core.StoredExample) digest.Sum { return e.Sum })...)
-	}
-	return all, nil
 }
 
 // trainFromScratch trains the whole network for each fold.

@@ -47,7 +47,7 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 		if err != nil {
 			return nil
 		}
-		c := costWithoutFeatureCache(net, r)
+		c := CostWithoutFeatureCache(net, r)
 		for i, f := range features {
 			pass := &c.PerTrainingExample
 			if f.Evaluation {
@@ -72,9 +72,9 @@ func StageCosts(r job.Recipe) (costs []steptime.StageCost) {
 	return costs
 }
 
-// costWithoutFeatureCache returns the work of a training stage if no features are cached. The backward pass
+// CostWithoutFeatureCache returns the work of a training stage if no features are cached. The backward pass
 // costs twice the forward pass, and stops at the first trainable layer.
-func costWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.StageCost {
+func CostWithoutFeatureCache(net *nn.Net, r job.Recipe) steptime.StageCost {
 	forward, backward := float64(net.MACs()), float64(2*int64(net.MACs()-net.Cut(false).MACs))
 	c := steptime.StageCost{PerTrainingExample: steptime.ExampleCost{UncacheableMACs: forward + backward}, PerEvaluationExample: steptime.ExampleCost{UncacheableMACs: forward}, OptimizerAndMessageMACsPerStep: messagingMACsPerStep}
 	c.OptimizerAndMessageMACsPerStep += updateMACs(r, net.Layout())

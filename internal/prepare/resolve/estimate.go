@@ -11,10 +11,10 @@ import (
 // assumes. They are not measured, because the estimate chooses hyperparameters
 // for the job key plan_for, and a job must train the same model on every host.
 const (
-	// assumedMACsPerCoreSecond is the assumed speed of one core, in
+	// AssumedMACsPerCoreSecond is the assumed speed of one core, in
 	// multiply-adds per second. The multiply-adds are counted as for a direct
 	// convolution.
-	assumedMACsPerCoreSecond = 5e10
+	AssumedMACsPerCoreSecond = 5e10
 	// assumedLinkBitsPerSecond is the assumed bandwidth of each host's network
 	// link, in bits per second.
 	assumedLinkBitsPerSecond = 1e9
@@ -63,7 +63,7 @@ func EstimateJobTime(r job.Recipe) (JobTimeEstimate, error) {
 	}
 	costs := StageCosts(r)
 	if costs == nil {
-		costs = []steptime.StageCost{costWithoutFeatureCache(net, r)}
+		costs = []steptime.StageCost{CostWithoutFeatureCache(net, r)}
 	}
 	e, seq := JobTimeEstimate{maxWorkersPerStep: steptime.WorkUnitsPerStep(r), sendsGradientsAsBF16: r.BFloat16()}, r.Sequence()
 	e.featureCacheFillMACs = costs[0].TeacherLogitPassMACs
@@ -98,7 +98,7 @@ func EstimateJobTime(r job.Recipe) (JobTimeEstimate, error) {
 // and the cores of each.
 func (e JobTimeEstimate) ComputeSeconds(machines, cores int) float64 {
 	busiest := float64(steptime.MaxUnitsPerWorker(e.maxWorkersPerStep, machines)) / float64(e.maxWorkersPerStep)
-	return (e.featureCacheFillMACs/float64(machines) + float64(e.dataParallelMACs*busiest) + e.optimizerUpdateMACs) / (assumedMACsPerCoreSecond * float64(cores))
+	return (e.featureCacheFillMACs/float64(machines) + float64(e.dataParallelMACs*busiest) + e.optimizerUpdateMACs) / (AssumedMACsPerCoreSecond * float64(cores))
 }
 
 // TotalForwardBackwardMACs returns the multiply-adds of all forward and backward passes of the job, without

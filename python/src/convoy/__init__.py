@@ -22,7 +22,7 @@ from ._model import Model
 from ._module import convert
 from ._records import Rates, Record, Table
 from ._results import Comparison, Embeddings, Evaluation, Picture, Prediction, Predictions, Summary
-from ._run import Run, train
+from ._run import Run, dry_run, train
 
 __all__ = [
     "BadInput",
@@ -47,6 +47,7 @@ __all__ = [
     "command",
     "compare",
     "convert",
+    "dry_run",
     "epochs",
     "job",
     "plot",

@@ -157,7 +157,7 @@ def train(**flags: Any) -> Run:
     To run your own code after each epoch, see `epochs`.
     """
     if flags.get("dry_run"):
-        raise bad_input("train() returns a trained run, so it takes no dry_run=: run `coordinator train --dry-run`")
+        raise bad_input("train() returns a trained run, so it takes no dry_run=: call convoy.dry_run()")
     progress = Progress()
     with _request.as_flags(flags) as (plain, template):
         if template:
@@ -165,6 +165,15 @@ def train(**flags: Any) -> Run:
         run = _train_or_continue(plain, template, progress)
     conclude(run, progress, flags)
     return run
+
+
+def dry_run(**flags: Any) -> Record:
+    """Prepares the job of `train` with the same keywords, and trains nothing, as `coordinator train --dry-run` does.
+
+    The result has the `estimated_seconds` of that training on this machine, and all its settings in `job_file`.
+    """
+    with _request.as_flags(flags) as (plain, _):
+        return Record(_child.call("train", flags=plain | {"dry_run": True}, progress=Progress()))
 
 
 def conclude(run: Run, progress: Progress, flags: Mapping[str, Any]) -> None:

@@ -15,7 +15,7 @@ import (
 func TestAdvisedFetchIsComplete(t *testing.T) {
 	withTinyBackbones(t)
 	amongTints(t, 32)
-	sweep := "data: {dir: tints}\nepochs: 1\nmodel: {pretrained: true}\nsweep:\n  parameters:\n    model.name: [dinov2-small, mobilenet-v3-large]\n"
+	sweep := "data: {dir: tints}\nepochs: 1\nsweep:\n  parameters:\n    model.name: [dinov2-small, mobilenet-v3-large]\n"
 	must(t, os.WriteFile("sweep.yaml", []byte(sweep), 0o644))
 	for line, want := range map[string]string{
 		"train tints --dry-run":                               "model fetch auto",

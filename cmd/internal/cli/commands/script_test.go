@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -70,6 +71,7 @@ func runScripts(t *testing.T, dir string) {
 			"nowhere":  nowhere,
 			"forge":    forge,
 			"same":     sameMatch,
+			"without":  without,
 		},
 	})
 }
@@ -132,6 +134,12 @@ func sameMatch(ts *testscript.TestScript, neg bool, args []string) {
 	if a == nil || b == nil || (a[len(a)-1] == b[len(b)-1]) == neg {
 		ts.Fatalf("%q and %q", a, b)
 	}
+}
+
+// without copies the lines of a file that do not contain a text: without TEXT FROM TO.
+func without(ts *testscript.TestScript, _ bool, args []string) {
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(ts.ReadFile(args[1]))), func(line string) bool { return strings.Contains(line, args[0]) })
+	ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(strings.Join(lines, "")), 0o644))
 }
 
 // idx writes a small data set into a folder: idx DIR TRAIN TEST.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"convoy/cmd/internal/cli"
 	"convoy/internal/prepare"
@@ -22,18 +23,19 @@ import (
 
 // DryRunJSON is what `--dry-run -o json` prints for a job.
 type DryRunJSON struct {
-	JobFile    string          `json:"job_file"`
-	Values     []job.Value     `json:"values"`
-	Rules      []ruleJSON      `json:"rules"`
-	Recipe     json.RawMessage `json:"recipe"`
-	RecipeHash string          `json:"recipe_hash"`
+	JobFile          string          `json:"job_file"`
+	Values           []job.Value     `json:"values"`
+	Rules            []ruleJSON      `json:"rules"`
+	EstimatedSeconds float64         `json:"estimated_seconds,omitempty"` // only of a job of `train`
+	Recipe           json.RawMessage `json:"recipe"`
+	RecipeHash       string          `json:"recipe_hash"`
 	runs.DataJSON
 	ModelChoice *runs.ModelChoiceJSON `json:"model_choice,omitempty"` // if the job's model was auto
 	Warnings    []string              `json:"warnings,omitempty"`
 }
 
 func dryRunOf(j prepare.Job) DryRunJSON {
-	return DryRunJSON{string(j.File.YAML()), j.File.Values(), rulesOf(j), j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), runs.ModelChoiceOf(j.Choice), j.AllCautions().Lines()}
+	return DryRunJSON{string(j.File.YAML()), j.File.Values(), rulesOf(j), 0, j.Recipe.Canonical(), j.Recipe.Hash().String(), runs.AboutSet(j.Set), runs.ModelChoiceOf(j.Choice), j.AllCautions().Lines()}
 }
 
 // ruleJSON is a rule of the resolver, and the keys whose defaults it has chosen.
@@ -56,8 +58,10 @@ func rulesOf(j prepare.Job) []ruleJSON {
 
 // PrintDryRun prints a prepared job. The text is itself a job file: origins, rules, data and
 // recipe are comments. They have their own lines, because scripts read the values with sed.
-func PrintDryRun(w io.Writer, o cli.Output, j prepare.Job) error {
+// Only JSON has the estimated duration, which may be 0, so the text is the same each time.
+func PrintDryRun(w io.Writer, o cli.Output, j prepare.Job, estimated time.Duration) error {
 	dry := dryRunOf(j)
+	dry.EstimatedSeconds = estimated.Seconds()
 	if o == cli.JSON {
 		return cli.WriteJSON(w, dry)
 	}

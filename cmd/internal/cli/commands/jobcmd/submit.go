@@ -131,7 +131,7 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 	suspects.sources = prepare.Sources(in.File)
 	f.notes.Print(allNotes)
 	if f.dryRun {
-		return inputs.PrintDryRun(c.OutOrStdout(), f.output, in)
+		return inputs.PrintDryRun(c.OutOrStdout(), f.output, in, 0)
 	}
 	return r.WithProgress(c, func(cl *client.Client) error {
 		s, err := cl.Submit(c.Context(), in.Submission(strings.ToLower(rand.Text()), cli.UserName()))

@@ -65,7 +65,8 @@ func (f *trainFlags) printDryJob(c *cobra.Command, o train.Options) error {
 	}
 	defer prepared.Close()
 	f.monitor.meter.Close()
-	return inputs.PrintDryRun(c.OutOrStdout(), f.output, *prepared)
+	defer f.monitor.printEstimate() // last, where it does not scroll away
+	return inputs.PrintDryRun(c.OutOrStdout(), f.output, *prepared, f.monitor.estimate.Total)
 }
 
 func (f *trainFlags) printDrySweep(c *cobra.Command, o train.Options) error {

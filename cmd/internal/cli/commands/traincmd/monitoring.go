@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
+	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
 	"convoy/train"
@@ -41,6 +43,7 @@ type monitoring struct {
 	steps    progress.Progress
 	trials   *follow.Trials    // of a sweep; it is also steps
 	saidData bool              // the line about the data and the choice of the network were printed
+	estimate train.Estimated   // the zero value if there is none
 	dir      string            // of the run or the sweep, once it has started
 	folders  map[string]string // of the jobs and the sweep, by their IDs
 	staying  *page.OfRun       // the web UI, if it outlasts the cluster
@@ -169,6 +172,8 @@ func (m *monitoring) show(event train.Event) {
 		m.steps.Interrupt(func() { cli.Warn(m.c, string(e)) })
 	case train.Shared:
 		_, _ = fmt.Fprintln(layout.Raw(stderr), m.share.invitation(e)) // a wrapped line could not be pasted
+	case train.Estimated:
+		m.estimate = e
 	case train.Started:
 		m.begin(e.Dir)
 		job := e.Status.GetJob()
@@ -179,6 +184,7 @@ func (m *monitoring) show(event train.Event) {
 			m.print("job %s, folder %s\n", job, printable.Text(e.Dir))
 			m.saidData = true
 		}
+		m.printEstimate()
 		m.steps = progress.Patient(progress.New(m.c))
 		finish := m.reporters.FollowJob(m.ctx, m.client, job)
 		m.finish = func() {
@@ -201,6 +207,20 @@ func (m *monitoring) show(event train.Event) {
 	case train.TrialEnded:
 		m.trials.Ended(e.Number, e.Trial)
 	}
+}
+
+// printEstimate prints the estimated duration, if there is one.
+func (m *monitoring) printEstimate() {
+	e := m.estimate
+	if e.Total == 0 {
+		return
+	}
+	on := "with " + text.NumberOf(e.Threads, "thread")
+	if e.Device != "" {
+		on = "on " + printable.Text(e.Device)
+	}
+	passed := text.If(e.Passed >= 2*time.Second, ", of which "+text.Roughly(e.Passed)+" have passed")
+	m.print("estimated time %s%s %s%s\n", text.If(e.MayEndSooner, "at most "), text.Roughly(e.Total), on, passed)
 }
 
 func (m *monitoring) tell(n train.Notice) {

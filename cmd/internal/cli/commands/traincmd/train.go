@@ -119,7 +119,7 @@ for one.`,
 	c.Flags().StringVar(&f.out, "out", "", "folder for the run, new or empty (default runs/NAME-N)")
 	c.Flags().StringVar(&f.resume, "resume", "", "resume the run in this folder")
 	c.Flags().BoolVar(&f.distributed, "distributed", false, "train one run with all tasks that Slurm, mpirun or Kubernetes has started; repeating the command continues it")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the job's settings or the sweep's trials, and train nothing")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the job's settings and its estimated time, or the sweep's trials, and train nothing")
 	progress.Flag(c)
 	f.output.Flag(c)
 	f.monitor.attach(c)
@@ -181,6 +181,8 @@ func (f *trainFlags) options(c *cobra.Command) (o train.Options, err error) {
 	o = train.Options{
 		Dir: f.out, Threads: f.threads, FeatureMemory: cmp.Or(f.features, -1), FeatureCache: opener.FeatureCache,
 		Fetch: opener.Fetch, PhotoCache: opener.PhotoCache, Cluster: opener.Cluster,
+		// The estimate knows only this machine. Its steps would also trigger the failpoints that are meant for the job.
+		Estimate: !f.distributed && os.Getenv(failpoint.Variable) == "",
 	}
 	if c.Flags().Changed("workers") {
 		o.Workers = f.workers
