@@ -64,7 +64,8 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	if m.Address = name; r.sha256 == "" {
+	m.Address = name
+	if r.sha256 == "" {
 		m.Address = r.name + "@" + r.commit
 		m.pinAt(m.Address) // the cache has no config.json of a commit that was downloaded as pinned weights
 	}

@@ -9,7 +9,7 @@ func TestFeaturesOfAnExample(t *testing.T) {
 	amongFiles(t)
 	command(t, strings.Fields("train --data set --model lenet-relu --epochs 1 --threads 1 --out run")...)
 	const features = "model features run --overwrite -o maps.png "
-	wantAll(t, 0, features+"--index 1 --layer 1,4", "layer 1: ReLU; lenet-relu on test example 1 (", "6×28×28", "layer 4: ReLU", "16×10×10")
+	wantAll(t, 0, features+"--index 1 --layer 1,4", "layer 1: ReLU; lenet-relu on test example 1 (", "6×28×28", "\nmaps.png: layer 4: ReLU", "16×10×10")
 	if first, second := command(t, strings.Fields(features+"--index 0 --layer 4")...), command(t, strings.Fields(features+"--index 1 --layer 4")...); first[strings.Index(first, "values"):] == second[strings.Index(second, "values"):] {
 		t.Errorf("two examples have the same maps: %s", first)
 	}

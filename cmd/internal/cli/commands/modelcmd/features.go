@@ -1,11 +1,9 @@
 package modelcmd
 
 import (
-	"fmt"
 	"image"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,10 +12,7 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/evaluate"
 	"convoy/internal/formats/picture"
-	"convoy/internal/lists"
 	"convoy/internal/system/failure"
-	"convoy/internal/text/layout"
-	"convoy/internal/text/printable"
 )
 
 // featureFlags are the flags of `model features`.
@@ -102,9 +97,12 @@ func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, m evalu
 	if err := file.Draw(func() (*image.RGBA, error) { return picture.Stack(grids) }); err != nil {
 		return err
 	}
-	lines := lists.Map(grids, func(g picture.Grid) string { return fmt.Sprintf("%s: %s; %s", f.out.Path, g.Title, g.Lines[0]) })
 	return f.out.Show(c, cli.FileJSON{File: f.out.Path}, func(w io.Writer) error {
-		return layout.Printf(w, "%s\n", strings.Join(lists.Map(lines, printable.Text), "\n"))
+		out := cli.Printer{To: w}
+		for _, g := range grids {
+			out.Printf("%s: %s; %s\n", f.out.Path, g.Title, g.Lines[0])
+		}
+		return out.Err
 	})
 }
 
