@@ -135,7 +135,8 @@ func in[R any](ctx context.Context, o Options, resumed string, do func(*session)
 		Scratch: cmp.Or(o.Dir, resumed, rundir.Runs), PhotoCache: o.PhotoCache, FeatureCache: o.FeatureCache, DirSetting: "--data-dir", Fetch: o.Fetch, Cluster: o.Cluster,
 		Device: o.Device, DeviceNote: s.noteDevice, Notify: s.tell, Trouble: func(text string) { s.emit(Note(text)) },
 		Progress: func(stage core.Stage, done, total int64) {
-			if s.countProgress(stage); stage != "" {
+			s.countProgress(stage)
+			if stage != "" {
 				s.emit(Progress{string(stage), stage.Unit(), done, total})
 			}
 		},

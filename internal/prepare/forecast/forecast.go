@@ -136,11 +136,13 @@ func (r *rehearsal) dataSeconds() float64 {
 		return float64(set.Manifest.Bytes()) * secondsPerDataByte
 	}
 	const sample = 64
+	seq := r.job.Recipe.Sequence()
+	needed := min(set.Manifest.Train, seq.Epochs*seq.Trained()) + set.Manifest.Test
 	pixels, began := make([]byte, set.Manifest.ImageBytes()), time.Now()
 	for i := range sample {
 		set.Train.Example(set.Train.Len()-1-i, pixels)
 	}
-	return time.Since(began).Seconds() / sample * float64(set.Manifest.Train+set.Manifest.Test) / float64(threads.Cores())
+	return time.Since(began).Seconds() / sample * float64(needed) / float64(threads.Cores())
 }
 
 // afterSeconds returns the time of the predictions that follow the training: those of the folds, and those that compare

@@ -56,7 +56,8 @@ func TestPhasesCountTheJobsExamples(t *testing.T) {
 		"frozen, shifts": {[]string{frozen, "augment.shift=2"}, false, []counts{{1800, 180_000, 0}, {3, 30_000, 10_000}}},
 		"no cache":       {[]string{frozen}, true, []counts{{1800, 180_000, 180_000}, {3, 30_000, 30_000}}},
 		"stages": {
-			[]string{"stages=[{epochs: 2, freeze: [backbone]}, {}]"}, false,
+			[]string{"stages=[{epochs: 2, freeze: [backbone]}, {}]"},
+			false,
 			[]counts{{1200, 120_000, 60_000}, {2, 20_000, 10_000}, {600, 60_000, 0}, {1, 10_000, 0}},
 		},
 	} {

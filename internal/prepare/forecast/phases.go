@@ -89,7 +89,8 @@ func (r *rehearsal) phasesOf(recipe job.Recipe, stored func(models.Features) flo
 				training.cacheFeatures(f, cache, r.loadingMACs())
 			}
 		}
-		if all = append(all, training); evaluations.examples > 0 {
+		all = append(all, training)
+		if evaluations.examples > 0 {
 			all = append(all, evaluations)
 		}
 	}
