@@ -95,9 +95,9 @@ func TestAdviceLeavesOutWhatBelongsToAnotherNetwork(t *testing.T) {
 
 func TestATrialIsToldOfTheWholeJob(t *testing.T) {
 	amongNoise(t)
-	const flags = "--model lenet5 --data noise --resize 32 --batch 8"
+	const flags = "noise --model lenet5 --resize 32 --batch 8"
 	printed := wantAdvisedJobs(t, flags+" --max-steps 2", flags)
-	if !strings.Contains(printed, "train the whole job") || !strings.Contains(printed, "shortened it to 2 of") {
+	if !strings.Contains(printed, "train the whole job:") || !strings.Contains(printed, "shortened it to 2 of") {
 		t.Errorf("the trial's result:\n%s", printed)
 	}
 }

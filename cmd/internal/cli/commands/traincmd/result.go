@@ -137,7 +137,7 @@ func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *
 	case errFile != nil || errRecipe != nil:
 	case isTrial: // its scores say little about the whole job
 		if a := newAdviser(ctx, dir, record, &f.job, f.prepared); a.typed != nil {
-			learn = a.first([]advice.Change{{What: "train the whole job", Without: []string{"max_steps"}}})
+			learn = advice.Step{What: "train the whole job", Args: a.first([]advice.Change{{Without: []string{"max_steps"}}}).Args}
 		}
 	default:
 		record.Data.Dir = nearby(record.Data.Dir)
