@@ -142,7 +142,7 @@ func TestResumeStopsWithACommandThatWorks(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const convolutions = "--set model={layers:[{type:conv,out:8,kernel:3},{type:conv,out:3,kernel:3},{type:conv,out:3,kernel:1},{type:gap}]}"
 	for i, c := range []struct{ model, set, names string }{
-		{"", "ant-bee", `new: "ant", "bee"; gone: "cat", "dog", "fox"`},
+		{"--model lenet-relu", "ant-bee", `new: "ant", "bee"; gone: "cat", "dog", "fox"`},
 		{"--set model={layers:[{type:conv,out:8,kernel:3},{type:flatten},{type:linear,out:3}]}", "cat-dog", `(gone: "fox")`},
 		{convolutions, "ant-cat-dog", `moved: "cat", "dog"; new: "ant"; gone: "fox"`},
 	} {

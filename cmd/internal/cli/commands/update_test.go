@@ -138,7 +138,7 @@ func TestAnUpdateContinuesTheProject(t *testing.T) {
 	if second.leaks || len(second.test) != 4 || second.Input.Height != 28 || second.Augment.Rotate != 10 || !second.ClassWeights.Balanced {
 		t.Errorf("twelve new photos: %+v", second)
 	}
-	if student := train("student", "--data set --epochs 1 --resize 28 --teacher first"); student.leaks || len(student.test) != 4 || train("again", "--job student/job.yaml").digest != student.digest {
+	if student := train("student", "--model lenet-relu --data set --epochs 1 --resize 28 --teacher first"); student.leaks || len(student.test) != 4 || train("again", "--job student/job.yaml").digest != student.digest {
 		t.Errorf("a student: %+v", student)
 	}
 
