@@ -3,6 +3,7 @@ package benchcmd
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -49,13 +50,19 @@ func textOf(c *cobra.Command, name string) string { return c.Flag(name).Value.St
 // takeFolder reads an argument that names a data set as the value of --data. It returns the job files and runs.
 func (f *scalingOptions) takeFolder(args []string) (jobs []string, _ error) {
 	for _, arg := range args {
-		if inputs.IsJobFile(arg) || rundir.IsRun(arg) || rundir.IsSweep(arg) {
+		if inputs.IsJobFile(arg) || rundir.IsRun(arg) || rundir.IsSweep(arg) || f.accuracy != 0 && holdsRuns(arg) {
 			jobs = append(jobs, arg)
 		} else if err := f.job.TakeFolder(arg); err != nil {
 			return nil, failure.Usage(err)
 		}
 	}
 	return jobs, nil
+}
+
+// holdsRuns reports whether a folder has runs, of which the user probably meant to name some.
+func holdsRuns(dir string) bool {
+	entries, _ := os.ReadDir(dir) // then it has none
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return rundir.IsRun(filepath.Join(dir, e.Name())) })
 }
 
 // readJob returns the job that the command line describes. It returns nil if that only chooses
