@@ -763,6 +763,7 @@ type Copies struct {
 	// These identify the examples that the job is scored on. They are unset if the client has not read the labels.
 	TestDigests   *ExampleDigests `protobuf:"bytes,34,opt,name=test_digests,json=testDigests,proto3" json:"test_digests,omitempty"` // of the test split, or of the validation split if there is no test
 	FoldDigests   *ExampleDigests `protobuf:"bytes,35,opt,name=fold_digests,json=foldDigests,proto3" json:"fold_digests,omitempty"` // of the labelled training examples of a cross-validation
+	Downscaled    bool            `protobuf:"varint,36,opt,name=downscaled,proto3" json:"downscaled,omitempty"`                     // most training photos are stored smaller than their files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,6 +973,13 @@ func (x *Copies) GetFoldDigests() *ExampleDigests {
 	return nil
 }
 
+func (x *Copies) GetDownscaled() bool {
+	if x != nil {
+		return x.Downscaled
+	}
+	return false
+}
+
 // ExampleDigests identifies a list of labelled examples, whatever the size at which their images are stored.
 type ExampleDigests struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1027,13 +1035,16 @@ func (x *ExampleDigests) GetFiles() []byte {
 
 // ModelChoice says how the client has chosen a job's network from the training images.
 type ModelChoice struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Effort        uint32                 `protobuf:"varint,1,opt,name=effort,proto3" json:"effort,omitempty"`
-	Metric        string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // of the candidates' scores, such as accuracy
-	Candidates    []*Candidate           `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // a clause that says why the chosen candidate has won
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Effort     uint32                 `protobuf:"varint,1,opt,name=effort,proto3" json:"effort,omitempty"`
+	Metric     string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // of the candidates' scores, such as accuracy
+	Candidates []*Candidate           `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Reason     string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`       // a clause that says why the chosen candidate has won
+	Trainings  []*TrainingTrial       `protobuf:"bytes,5,rep,name=trainings,proto3" json:"trainings,omitempty"` // of the chosen network
+	// The chosen candidate has learned little, and the images have more detail than its input.
+	InputMayBeTooSmall bool `protobuf:"varint,6,opt,name=input_may_be_too_small,json=inputMayBeTooSmall,proto3" json:"input_may_be_too_small,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ModelChoice) Reset() {
@@ -1094,6 +1105,89 @@ func (x *ModelChoice) GetReason() string {
 	return ""
 }
 
+func (x *ModelChoice) GetTrainings() []*TrainingTrial {
+	if x != nil {
+		return x.Trainings
+	}
+	return nil
+}
+
+func (x *ModelChoice) GetInputMayBeTooSmall() bool {
+	if x != nil {
+		return x.InputMayBeTooSmall
+	}
+	return false
+}
+
+// TrainingTrial is a way to fine-tune a network that was tried on a sample of the training images.
+type TrainingTrial struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Training      string                 `protobuf:"bytes,1,opt,name=training,proto3" json:"training,omitempty"`                              // a description, such as "all layers, flips"
+	Score         float64                `protobuf:"fixed64,2,opt,name=score,proto3" json:"score,omitempty"`                                  // on held-out training images
+	ScoredImages  uint32                 `protobuf:"varint,3,opt,name=scored_images,json=scoredImages,proto3" json:"scored_images,omitempty"` // their number
+	Chosen        bool                   `protobuf:"varint,4,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrainingTrial) Reset() {
+	*x = TrainingTrial{}
+	mi := &file_scores_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrainingTrial) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrainingTrial) ProtoMessage() {}
+
+func (x *TrainingTrial) ProtoReflect() protoreflect.Message {
+	mi := &file_scores_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrainingTrial.ProtoReflect.Descriptor instead.
+func (*TrainingTrial) Descriptor() ([]byte, []int) {
+	return file_scores_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TrainingTrial) GetTraining() string {
+	if x != nil {
+		return x.Training
+	}
+	return ""
+}
+
+func (x *TrainingTrial) GetScore() float64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
+}
+
+func (x *TrainingTrial) GetScoredImages() uint32 {
+	if x != nil {
+		return x.ScoredImages
+	}
+	return 0
+}
+
+func (x *TrainingTrial) GetChosen() bool {
+	if x != nil {
+		return x.Chosen
+	}
+	return false
+}
+
 // Candidate is a network that the model auto has considered.
 type Candidate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1112,7 +1206,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1218,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[11]
+	mi := &file_scores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1231,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{11}
+	return file_scores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Candidate) GetModel() string {
@@ -1214,7 +1308,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1320,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[12]
+	mi := &file_scores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1333,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{12}
+	return file_scores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Account) GetLeftOut() []*LeftOut {
@@ -1267,7 +1361,7 @@ type NewImages struct {
 
 func (x *NewImages) Reset() {
 	*x = NewImages{}
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1373,7 @@ func (x *NewImages) String() string {
 func (*NewImages) ProtoMessage() {}
 
 func (x *NewImages) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[13]
+	mi := &file_scores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1386,7 @@ func (x *NewImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewImages.ProtoReflect.Descriptor instead.
 func (*NewImages) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{13}
+	return file_scores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NewImages) GetImages() uint32 {
@@ -1322,7 +1416,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1428,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[14]
+	mi := &file_scores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1441,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{14}
+	return file_scores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Notice) GetName() string {
@@ -1393,7 +1487,7 @@ type FoldLeaks struct {
 
 func (x *FoldLeaks) Reset() {
 	*x = FoldLeaks{}
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1499,7 @@ func (x *FoldLeaks) String() string {
 func (*FoldLeaks) ProtoMessage() {}
 
 func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[15]
+	mi := &file_scores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1512,7 @@ func (x *FoldLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoldLeaks.ProtoReflect.Descriptor instead.
 func (*FoldLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{15}
+	return file_scores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FoldLeaks) GetCopies() uint32 {
@@ -1476,7 +1570,7 @@ type UnlabelledLeaks struct {
 
 func (x *UnlabelledLeaks) Reset() {
 	*x = UnlabelledLeaks{}
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1582,7 @@ func (x *UnlabelledLeaks) String() string {
 func (*UnlabelledLeaks) ProtoMessage() {}
 
 func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[16]
+	mi := &file_scores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1595,7 @@ func (x *UnlabelledLeaks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlabelledLeaks.ProtoReflect.Descriptor instead.
 func (*UnlabelledLeaks) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{16}
+	return file_scores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UnlabelledLeaks) GetValidation() uint32 {
@@ -1545,7 +1639,7 @@ type Holdout struct {
 
 func (x *Holdout) Reset() {
 	*x = Holdout{}
-	mi := &file_scores_proto_msgTypes[17]
+	mi := &file_scores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1651,7 @@ func (x *Holdout) String() string {
 func (*Holdout) ProtoMessage() {}
 
 func (x *Holdout) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[17]
+	mi := &file_scores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1664,7 @@ func (x *Holdout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdout.ProtoReflect.Descriptor instead.
 func (*Holdout) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{17}
+	return file_scores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Holdout) GetSetAside() bool {
@@ -1614,7 +1708,7 @@ type Groups struct {
 
 func (x *Groups) Reset() {
 	*x = Groups{}
-	mi := &file_scores_proto_msgTypes[18]
+	mi := &file_scores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1720,7 @@ func (x *Groups) String() string {
 func (*Groups) ProtoMessage() {}
 
 func (x *Groups) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[18]
+	mi := &file_scores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1733,7 @@ func (x *Groups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Groups.ProtoReflect.Descriptor instead.
 func (*Groups) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{18}
+	return file_scores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Groups) GetCount() uint32 {
@@ -1683,7 +1777,7 @@ type ClassSizes struct {
 
 func (x *ClassSizes) Reset() {
 	*x = ClassSizes{}
-	mi := &file_scores_proto_msgTypes[19]
+	mi := &file_scores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1789,7 @@ func (x *ClassSizes) String() string {
 func (*ClassSizes) ProtoMessage() {}
 
 func (x *ClassSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[19]
+	mi := &file_scores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1802,7 @@ func (x *ClassSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClassSizes.ProtoReflect.Descriptor instead.
 func (*ClassSizes) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{19}
+	return file_scores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ClassSizes) GetCommonest() uint32 {
@@ -1751,7 +1845,7 @@ type LeftOut struct {
 
 func (x *LeftOut) Reset() {
 	*x = LeftOut{}
-	mi := &file_scores_proto_msgTypes[20]
+	mi := &file_scores_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1857,7 @@ func (x *LeftOut) String() string {
 func (*LeftOut) ProtoMessage() {}
 
 func (x *LeftOut) ProtoReflect() protoreflect.Message {
-	mi := &file_scores_proto_msgTypes[20]
+	mi := &file_scores_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1870,7 @@ func (x *LeftOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftOut.ProtoReflect.Descriptor instead.
 func (*LeftOut) Descriptor() ([]byte, []int) {
-	return file_scores_proto_rawDescGZIP(), []int{20}
+	return file_scores_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LeftOut) GetReason() string {
@@ -1869,7 +1963,7 @@ const file_scores_proto_rawDesc = "" +
 	"\x05score\x18\x05 \x01(\x01R\x05score\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"\xc0\b\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\xe0\b\n" +
 	"\x06Copies\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x01 \x01(\rR\n" +
@@ -1903,17 +1997,27 @@ const file_scores_proto_rawDesc = "" +
 	"\vtwo_classes\x18! \x03(\tR\n" +
 	"twoClasses\x12<\n" +
 	"\ftest_digests\x18\" \x01(\v2\x19.convoy.v1.ExampleDigestsR\vtestDigests\x12<\n" +
-	"\ffold_digests\x18# \x01(\v2\x19.convoy.v1.ExampleDigestsR\vfoldDigests\">\n" +
+	"\ffold_digests\x18# \x01(\v2\x19.convoy.v1.ExampleDigestsR\vfoldDigests\x12\x1e\n" +
+	"\n" +
+	"downscaled\x18$ \x01(\bR\n" +
+	"downscaled\">\n" +
 	"\x0eExampleDigests\x12\x16\n" +
 	"\x06labels\x18\x01 \x01(\fR\x06labels\x12\x14\n" +
-	"\x05files\x18\x02 \x01(\fR\x05files\"\x8b\x01\n" +
+	"\x05files\x18\x02 \x01(\fR\x05files\"\xf7\x01\n" +
 	"\vModelChoice\x12\x16\n" +
 	"\x06effort\x18\x01 \x01(\rR\x06effort\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x124\n" +
 	"\n" +
 	"candidates\x18\x03 \x03(\v2\x14.convoy.v1.CandidateR\n" +
 	"candidates\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf2\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x126\n" +
+	"\ttrainings\x18\x05 \x03(\v2\x18.convoy.v1.TrainingTrialR\ttrainings\x122\n" +
+	"\x16input_may_be_too_small\x18\x06 \x01(\bR\x12inputMayBeTooSmall\"~\n" +
+	"\rTrainingTrial\x12\x1a\n" +
+	"\btraining\x18\x01 \x01(\tR\btraining\x12\x14\n" +
+	"\x05score\x18\x02 \x01(\x01R\x05score\x12#\n" +
+	"\rscored_images\x18\x03 \x01(\rR\fscoredImages\x12\x16\n" +
+	"\x06chosen\x18\x04 \x01(\bR\x06chosen\"\xf2\x01\n" +
 	"\tCandidate\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x1e\n" +
 	"\n" +
@@ -1990,7 +2094,7 @@ func file_scores_proto_rawDescGZIP() []byte {
 	return file_scores_proto_rawDescData
 }
 
-var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_scores_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_scores_proto_goTypes = []any{
 	(*Scores)(nil),          // 0: convoy.v1.Scores
 	(*Measured)(nil),        // 1: convoy.v1.Measured
@@ -2003,16 +2107,17 @@ var file_scores_proto_goTypes = []any{
 	(*Copies)(nil),          // 8: convoy.v1.Copies
 	(*ExampleDigests)(nil),  // 9: convoy.v1.ExampleDigests
 	(*ModelChoice)(nil),     // 10: convoy.v1.ModelChoice
-	(*Candidate)(nil),       // 11: convoy.v1.Candidate
-	(*Account)(nil),         // 12: convoy.v1.Account
-	(*NewImages)(nil),       // 13: convoy.v1.NewImages
-	(*Notice)(nil),          // 14: convoy.v1.Notice
-	(*FoldLeaks)(nil),       // 15: convoy.v1.FoldLeaks
-	(*UnlabelledLeaks)(nil), // 16: convoy.v1.UnlabelledLeaks
-	(*Holdout)(nil),         // 17: convoy.v1.Holdout
-	(*Groups)(nil),          // 18: convoy.v1.Groups
-	(*ClassSizes)(nil),      // 19: convoy.v1.ClassSizes
-	(*LeftOut)(nil),         // 20: convoy.v1.LeftOut
+	(*TrainingTrial)(nil),   // 11: convoy.v1.TrainingTrial
+	(*Candidate)(nil),       // 12: convoy.v1.Candidate
+	(*Account)(nil),         // 13: convoy.v1.Account
+	(*NewImages)(nil),       // 14: convoy.v1.NewImages
+	(*Notice)(nil),          // 15: convoy.v1.Notice
+	(*FoldLeaks)(nil),       // 16: convoy.v1.FoldLeaks
+	(*UnlabelledLeaks)(nil), // 17: convoy.v1.UnlabelledLeaks
+	(*Holdout)(nil),         // 18: convoy.v1.Holdout
+	(*Groups)(nil),          // 19: convoy.v1.Groups
+	(*ClassSizes)(nil),      // 20: convoy.v1.ClassSizes
+	(*LeftOut)(nil),         // 21: convoy.v1.LeftOut
 }
 var file_scores_proto_depIdxs = []int32{
 	1,  // 0: convoy.v1.Scores.measured:type_name -> convoy.v1.Measured
@@ -2025,26 +2130,27 @@ var file_scores_proto_depIdxs = []int32{
 	6,  // 7: convoy.v1.Course.last:type_name -> convoy.v1.EpochSummary
 	6,  // 8: convoy.v1.Course.staged:type_name -> convoy.v1.EpochSummary
 	6,  // 9: convoy.v1.Course.lowest:type_name -> convoy.v1.EpochSummary
-	15, // 10: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
-	16, // 11: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
-	17, // 12: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
-	17, // 13: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
-	20, // 14: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
-	14, // 15: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
-	19, // 16: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
-	12, // 17: convoy.v1.Copies.account:type_name -> convoy.v1.Account
+	16, // 10: convoy.v1.Copies.folds:type_name -> convoy.v1.FoldLeaks
+	17, // 11: convoy.v1.Copies.unlabelled:type_name -> convoy.v1.UnlabelledLeaks
+	18, // 12: convoy.v1.Copies.validation_split:type_name -> convoy.v1.Holdout
+	18, // 13: convoy.v1.Copies.test_split:type_name -> convoy.v1.Holdout
+	21, // 14: convoy.v1.Copies.left_out:type_name -> convoy.v1.LeftOut
+	15, // 15: convoy.v1.Copies.cautions:type_name -> convoy.v1.Notice
+	20, // 16: convoy.v1.Copies.classes:type_name -> convoy.v1.ClassSizes
+	13, // 17: convoy.v1.Copies.account:type_name -> convoy.v1.Account
 	10, // 18: convoy.v1.Copies.model_choice:type_name -> convoy.v1.ModelChoice
 	9,  // 19: convoy.v1.Copies.test_digests:type_name -> convoy.v1.ExampleDigests
 	9,  // 20: convoy.v1.Copies.fold_digests:type_name -> convoy.v1.ExampleDigests
-	11, // 21: convoy.v1.ModelChoice.candidates:type_name -> convoy.v1.Candidate
-	20, // 22: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
-	13, // 23: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
-	18, // 24: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	12, // 21: convoy.v1.ModelChoice.candidates:type_name -> convoy.v1.Candidate
+	11, // 22: convoy.v1.ModelChoice.trainings:type_name -> convoy.v1.TrainingTrial
+	21, // 23: convoy.v1.Account.left_out:type_name -> convoy.v1.LeftOut
+	14, // 24: convoy.v1.Account.update:type_name -> convoy.v1.NewImages
+	19, // 25: convoy.v1.Holdout.groups:type_name -> convoy.v1.Groups
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_scores_proto_init() }
@@ -2058,7 +2164,7 @@ func file_scores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scores_proto_rawDesc), len(file_scores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -54,6 +54,8 @@ type Facts struct {
 	// fine-tuning does.
 	Symmetry        *jobfacts.Symmetry
 	MirroredClasses *jobfacts.MirroredClasses
+	// Harmful has those of File.Risks that the job must do without.
+	Harmful jobfacts.Risks
 
 	// Loaded identifies the initial values that were loaded for the job. A pointer to an empty Loaded says that
 	// they are about to be loaded.

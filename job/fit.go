@@ -73,6 +73,9 @@ func (i Input) Scaled(d Data) (height, width int) {
 	return int(math.Floor(float64(height) / share)), int(math.Floor(float64(width) / share))
 }
 
+// cropsCentre reports whether Fit or CropPct cut off the edges of a photo.
+func (i Input) cropsCentre() bool { return i.Fit == FitCrop || i.CropPct != 0 && i.CropPct != 1 }
+
 // Decimal returns the number that a job file writes for v. A conversion would turn 0.8 into
 // 0.80000001.
 func Decimal(v float32) float64 {

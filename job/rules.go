@@ -36,7 +36,7 @@ var rules = []rule{
 
 	// How the images are stored and divided: rules_data.go and rules_validation.go.
 	{name: "reduced_images", reason: "the images are stored reduced, and must be brought to the input's size", applies: hasReducedImages, choose: (*draft).chooseSquash},
-	{name: "whole_images", reason: "a crop would change targets that are counts or sizes", applies: readsImages, choose: (*draft).showWholeImages},
+	{name: "whole_images", reason: "a centre crop would hide the edges of the images, and change counts and sizes", applies: mayCutImages, choose: (*draft).showWholeImages},
 	{name: "found_images", reason: "the data set was read in this way", applies: readsImages, needs: jobfacts.NeedImages, choose: (*draft).recordImages},
 	{name: "original_photos", reason: "predictions read photos from their files, so tests do too", applies: hasPhotos, choose: (*draft).chooseOriginals},
 	{name: "selection_validation", reason: "the job makes a choice by its evaluations, and the test split must decide nothing", applies: selectsWithoutValidation, choose: (*draft).chooseValidationForSelection},
@@ -46,6 +46,9 @@ var rules = []rule{
 	// Layers that came with the weights are fitted to the data set: rules_head.go.
 	{name: "run_head", reason: "the network needs an output for each class", applies: hasRunAndData, choose: (*draft).fitRun},
 	{name: "module_head", reason: "the module must fit the images and the classes", applies: hasModuleAndData, choose: (*draft).fitModule},
+
+	// Trials have validated the defaults that can destroy evidence: rules_risks.go.
+	{name: "harmful_defaults", reason: "the usual values may harm these images", applies: hasHarmfulTraining, choose: (*draft).avoidHarm},
 
 	// An update keeps the training of the earlier run: rules_update.go.
 	{name: "run_training", reason: "the weights were trained with these settings on the same task", applies: updatesRun, choose: (*draft).inheritTraining},
@@ -80,9 +83,8 @@ var rules = []rule{
 	// From pretrained weights: rules_finetune.go and rules_probe.go.
 	{name: "frozen_backbone", reason: "this network's features are good without further training", applies: trainsBy(linearProbe), choose: (*draft).freezeBackbone},
 	{name: "transfer", reason: "pretrained weights train for only a few epochs, with small batches, a falling learning rate and few checkpoints", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransfer},
-	{name: "transfer_augmentation", reason: "random crops and flips help when the backbone trains, unless they would change the targets", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransferAugment},
+	{name: "transfer_augmentation", reason: "augmentation helps when the backbone trains, unless it would change the targets", applies: trainsBy(fineTuning, linearProbe), choose: (*draft).chooseTransferAugment},
 	{name: "mirrored_classes", reason: "a flip would turn the images of one class into those of another", applies: flipsByDefault, needs: jobfacts.NeedMirroredClasses, choose: (*draft).keepClassesApart},
-	{name: "inherited_flips", reason: "the earlier run's flips may not suit new classes", applies: inheritsFlips, needs: jobfacts.NeedMirroredClasses, choose: (*draft).warnOfFlips},
 	{name: "tuning_optimizer", reason: "fine-tuning uses AdamW with clipping, or with an effort Muon for a ResNet, unless the job has its own optimizer", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningOptimizer},
 	{name: "tuning_stages", reason: "the new head trains by itself before any layer of the backbone does, with rates that follow the batch and the input size", applies: trainsBy(fineTuning), choose: (*draft).chooseTuningStages},
 	{name: "probe_optimizer", reason: "the head is a logistic regression with an L2 penalty", applies: trainsBy(linearProbe), choose: (*draft).chooseProbeOptimizer},

@@ -25,41 +25,49 @@ func hasReducedImages(f *draft) bool {
 // or because the teacher needs them larger.
 func (f *draft) chooseSquash() { f.fail(f.chooseSetting(OriginData, "input.fit", FitSquash)) }
 
-// showWholeImages prevents a crop that would change the targets. Before the images are read, only
+// mayCutImages is also true before the images are read, so that a job shows its fit as soon as its weights are known.
+func mayCutImages(f *draft) bool {
+	tunesPublished := hasPublishedWeights(f) && !f.facts.Published.Exact
+	return readsImages(f) || tunesPublished || f.harms(jobfacts.CentreCrop)
+}
+
+// showWholeImages replaces a centre crop that the user has not chosen. Before the images are read, only
 // --target-column tells the kind of target. That saves reading them twice, because photos are stored for their fit.
 func (f *draft) showWholeImages() {
-	d := f.Data.Expected()
+	d, in := f.Data.Expected(), &f.Input
 	if f.facts.Images != nil {
 		d = f.facts.Images.Data
 	}
-	if f.removeCrop(d) && f.Origin("input.fit") != OriginTyped && f.Input.Fit == FitSquash {
+	cutsPhotos := in.Fit == "" && d.Photos != Reduction{} && !d.Kind().Has(target.Cropping)
+	if !in.cropsCentre() && !cutsPhotos || f.keepsCrop(d) {
+		return
+	}
+	choose(f, OriginWeights, "input.crop_pct", &in.CropPct, 0)
+	if in.Fit != FitPad {
+		choose(f, OriginWeights, "input.fit", &in.Fit, FitSquash)
+	}
+	if !d.Kind().Has(target.Cropping) && !f.Gives("input.fit") && in.Fit == FitSquash {
 		f.tell(notice.Notef(jobfacts.Uncropped, "images are resized without a crop, which would change counts and sizes").
 			Advise("`--fit pad` also keeps their aspect ratio"))
 	}
 }
 
-// removeCrop replaces a centre crop that the user has not chosen, if a crop would change the targets of d. It
-// reports whether it did. The crop of an earlier run with such targets was the user's choice too.
-func (f *draft) removeCrop(d Data) bool {
-	in := &f.Input
-	cutsMargin := in.CropPct != 0 && in.CropPct != 1
-	cutsPhotos := in.Fit == "" && d.Photos != Reduction{}
-	crops := in.Fit == FitCrop || cutsMargin || cutsPhotos
-	if !crops || d.Kind().Has(target.Cropping) || f.origin == nil || f.isRecord() {
+// keepsCrop reports whether a job on the data set d keeps its centre crop. The crop of published weights suits
+// ImageNet, whose objects are in the middle, but it hides a flaw at the edge of a part.
+func (f *draft) keepsCrop(d Data) bool {
+	if f.origin == nil || f.isRecord() {
+		return true
+	}
+	earlier := f.origin.inherited
+	switch {
+	case f.harms(jobfacts.CentreCrop):
 		return false
+	case !d.Kind().Has(target.Cropping): // the crop of an earlier run with such targets was the user's choice
+		return earlier != nil && !earlier.Data.Kind().Has(target.Cropping)
+	case earlier != nil, !f.published(), f.Facts().Published.Exact:
+		return true
 	}
-	if earlier := f.origin.inherited; earlier != nil && !earlier.Data.Kind().Has(target.Cropping) {
-		return false
-	}
-	before := *in
-	if !f.claim(OriginWeights, "input.crop_pct") {
-		return false
-	}
-	in.CropPct = 0
-	if in.Fit != FitPad {
-		choose(f, OriginWeights, "input.fit", &in.Fit, FitSquash)
-	}
-	return *in != before
+	return f.Gives("input.fit") && f.Input.Fit == FitCrop
 }
 
 func (f *draft) recordImages() { f.recordData(f.facts.Images.Source) }

@@ -203,10 +203,16 @@ func (f *draft) strengthenTuning(d Data, headOnly bool) {
 		return
 	}
 	f.chooseFlip()
-	if !headOnly && !f.statesAugmentation() && f.Input.Fit == FitCrop && d.Kind().Has(target.Cropping) {
+	if !headOnly && !f.statesAugmentation() && f.fitSuitsRandomCrops() && d.Kind().Has(target.Cropping) {
 		choose(f, OriginEffort, "augment.resized_crop", &f.Augment.ResizedCrop, f.level().resizedCrop)
 	}
 	f.chooseViews(d, false)
+}
+
+// fitSuitsRandomCrops reports whether random crops resemble the images of an evaluation. They never have bars.
+// With squashed images, only trials can tell, and a list of layers gets none.
+func (f *draft) fitSuitsRandomCrops() bool {
+	return f.Input.Fit == FitCrop || f.Input.Fit == FitSquash && f.Model != Listed
 }
 
 // preferMuon fine-tunes the published ResNets with Muon. It was not compared with AdamW on other networks.

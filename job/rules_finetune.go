@@ -86,15 +86,19 @@ func (f *draft) chooseTransferAugment() {
 		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, false)
 		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0)
 	case f.module() != nil && f.module().Ready:
-	case f.published() && !headOnly && f.Input.Fit == FitCrop:
+	case f.published() && !headOnly && f.Input.Fit == FitCrop: // the edges are lost anyway
 		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, true)
 		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0.7)
+	case f.published() && !headOnly && f.module() == nil:
+		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, true)
 	}
 }
 
-// flipsByDefault reports whether the defaults of fine-tuning mirror the job's images. An effort has its own, stricter test.
+// flipsByDefault reports whether the defaults of fine-tuning or the earlier run's settings mirror the job's images, or
+// would have done so. An effort has its own, stricter test.
 func flipsByDefault(f *draft) bool {
-	return trainsBy(fineTuning, linearProbe)(f) && f.Augment.Flip && f.Origin("augment.flip") == OriginWeights
+	from := f.Origin("augment.flip")
+	return f.Augment.Flip && (from == OriginWeights || from == OriginRun) || f.facts.MirroredClasses.Found() && from != OriginTyped
 }
 
 // keepClassesApart turns the flips off if they would give training images the wrong label.

@@ -38,17 +38,18 @@ type bundle struct {
 }
 
 // bundles returns the keys that an update inherits besides the input. was has the run's values.
-func (f File) bundles(was *File, u Update) (all []bundle) {
+func (f *draft) bundles(was *File, u Update) (all []bundle) {
 	of := func(paths ...string) []*key { return lists.Map(paths, lookup) }
 	// The job gives a key, or a program has set its field.
-	own := func(k *key) bool { return f.Gives(k.path) || k.used(&f) && f.chosen(k.path) == "" }
+	own := func(k *key) bool { return f.Gives(k.path) || k.used(&f.File) && f.chosen(k.path) == "" }
 
 	for _, k := range keysUnder("augment.") {
-		all = append(all, bundle{keys: []*key{k}, decided: own(k) || f.statesAugmentation() || f.hasEffort() || u.Scripted})
+		harms := f.chosen(k.path) == OriginAuto || k.path == "augment.flip" && f.facts.MirroredClasses.Found()
+		all = append(all, bundle{keys: []*key{k}, decided: own(k) || harms || f.statesAugmentation() || f.hasEffort() || u.Scripted})
 	}
 
 	// A key that repeats the run's value keeps the run's other settings too.
-	differs := func(k *key) bool { return own(k) && k.written(&f) != k.written(was) }
+	differs := func(k *key) bool { return own(k) && k.written(&f.File) != k.written(was) }
 
 	// One way of balancing replaces another, since two would overcorrect.
 	ownBalance := slices.ContainsFunc(append(of("class_weights", "sampling", "class_shares"), keysUnder("criterion.")...), differs)
@@ -63,7 +64,7 @@ func (f File) bundles(was *File, u Update) (all []bundle) {
 
 	frozen := of("model.freeze", "model.update_statistics")
 	m, _ := family(f.Model)
-	return append(all, bundle{keys: frozen, decided: slices.ContainsFunc(frozen, differs) || m.Probe && f.hasEffort(), evenOff: m.Probe},
+	return append(all, bundle{keys: frozen, decided: slices.ContainsFunc(frozen, differs) || f.harms(jobfacts.Tuning) || m.Probe && f.hasEffort(), evenOff: m.Probe},
 		bundle{keys: of("positive"), decided: own(lookup("positive"))})
 }
 
@@ -158,19 +159,6 @@ func (f File) updateNote(r Recipe, kept []*key, unfit []string, u Update) notice
 	}
 	note.Text += "."
 	return note.Advise("Your flags replace these, as in `--set %s=%s`.", k.path, off)
-}
-
-// inheritsFlips reports whether an update mirrors its images because the earlier run did, on other classes.
-func inheritsFlips(f *draft) bool {
-	return f.facts.Update != nil && !f.facts.Update.SameClasses && f.Augment.Flip && f.Origin("augment.flip") == OriginRun
-}
-
-// warnOfFlips leaves the flips on, because they may have been the user's own choice.
-func (f *draft) warnOfFlips() {
-	if found := f.facts.MirroredClasses; found != nil && found.Pair != nil {
-		f.tell(notice.Cautionf("mirrored_classes", "images are mirrored as in the earlier run, but classes %q and %q look like each other's mirror images", found.Pair[0], found.Pair[1]).
-			Advise("if left and right matter, add `--set augment.flip=false`"))
-	}
 }
 
 func updatesThreshold(f *draft) bool { return f.facts.EarlierDecision != nil }

@@ -35,6 +35,8 @@ type Facts struct {
 type Published struct {
 	Model string
 	Input []string // job keys with their values, such as input.resize=224
+	// Exact says that the job must keep the crop of Input: it only predicts, or a script has chosen the crop.
+	Exact bool
 }
 
 // Module is a network that was converted from a PyTorch module.
@@ -59,6 +61,9 @@ type MirroredClasses struct {
 	Unread bool
 }
 
+// Found reports whether there is such a pair. m may be nil.
+func (m *MirroredClasses) Found() bool { return m != nil && m.Pair != nil }
+
 // AutoModel is the value of model.name with which the network is chosen from the training images.
 const AutoModel = "auto"
 
@@ -71,3 +76,15 @@ type Choice struct {
 	// Effort is the effort whose recipe the network gets, or 0 for the defaults of fine-tuning.
 	Effort int
 }
+
+// Risks is a set of defaults of fine-tuning that help on most data sets, but destroy the evidence on some. Trials on
+// held-out training images decide whether a job keeps them.
+type Risks uint
+
+// These are the members of Risks.
+const (
+	CentreCrop  Risks = 1 << iota // an update inherits it from the earlier run
+	RandomCrops                   // augment.resized_crop
+	Flips                         // augment.flip
+	Tuning                        // the stage in which layers of the backbone train
+)

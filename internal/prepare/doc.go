@@ -10,6 +10,7 @@
 //
 //	set_kind.go        tells the user's own images from the teaching sets
 //	choice.go          compares the candidates of the model auto, through package auto
+//	risks.go           validates the defaults of fine-tuning, likewise
 //	data_facts.go      reads and divides the data set, in the steps that the resolver asks for
 //	downloads.go       fills the cache of published weights, and advises the command for that
 //	mirror.go          tests whether the images may be mirrored

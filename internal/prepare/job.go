@@ -124,7 +124,7 @@ func (o Opener) prepare(ctx context.Context, f job.File, u use) (Job, error) {
 	if err := p.complete(ctx); err != nil {
 		return Job{Set: p.Set}, p.abandon(ctx, err)
 	}
-	if p.Choice != nil && u != forVisitor { // a visitor's sets all read the one that the caller has opened
+	if u != forVisitor { // a visitor's sets all read the one that the caller has opened
 		p.closeOthers(p.Job)
 	}
 	return p.Job, nil

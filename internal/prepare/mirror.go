@@ -19,8 +19,8 @@ type mirrorTests struct {
 
 // offerMirrorTests lets the resolver ask for these facts. Each test runs at most once, although the search
 // for a plan resolves the job many times.
-func (p *preparation) offerMirrorTests(ctx context.Context) *mirrorTests {
-	t := &mirrorTests{}
+func (p *preparation) offerMirrorTests(ctx context.Context) error {
+	t := &p.mirrorTests
 	symmetric := sync.OnceValues(func() (*jobfacts.Symmetry, error) { return testSymmetry(ctx, p.Set) })
 	p.resolution.Offer(jobfacts.NeedSymmetry, func(r *resolve.Resolution) (err error) {
 		r.Facts.Symmetry, err = symmetric()
@@ -31,7 +31,7 @@ func (p *preparation) offerMirrorTests(ctx context.Context) *mirrorTests {
 		r.Facts.MirroredClasses, err = mirrored()
 		return t.fail(err)
 	})
-	return t
+	return nil
 }
 
 // fail records an error, which may be nil.
@@ -51,10 +51,16 @@ func testSymmetry(ctx context.Context, set *data.Set) (*jobfacts.Symmetry, error
 	return fact, err
 }
 
-func (p *preparation) findMirroredClasses(ctx context.Context) (*jobfacts.MirroredClasses, error) {
+// isCostlyToRead reports whether a test on the job's images would download a large data set.
+func (p *preparation) isCostlyToRead() bool {
 	m := p.Set.Manifest
 	inCluster := (p.held != nil || p.File.Data.Dir == "") && !generated(m.Name)
-	if isLargeInS3(p.File, p.Set) || inCluster && m.Bytes() > core.MaxComparedDownload {
+	return isLargeInS3(p.File, p.Set) || inCluster && m.Bytes() > core.MaxComparedDownload
+}
+
+func (p *preparation) findMirroredClasses(ctx context.Context) (*jobfacts.MirroredClasses, error) {
+	m := p.Set.Manifest
+	if p.isCostlyToRead() {
 		return &jobfacts.MirroredClasses{Unread: true}, nil
 	}
 	pair, found, err := symmetry.MirroredClasses(ctx, p.Set)

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/formats/classnames"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/hub"
+	"convoy/internal/jobfacts"
 	"convoy/internal/notice"
 	"convoy/internal/prepare/resolve"
 	"convoy/internal/runs"
@@ -159,7 +160,7 @@ func (c *cache) resolveForInference(name string, r *resolve.Resolution, g *initi
 	if err := c.checkSettings(f, g); err != nil {
 		return err
 	}
-	taken, err := g.resolveWithConfig(r, model, input)
+	taken, err := g.resolveWithConfig(r, jobfacts.Published{Model: model, Input: input, Exact: true})
 	if i := slices.Index(taken, "input.fit="+job.FitPad); i >= 0 && g.config.Border {
 		taken[i] += " with bars of the mean colour"
 	}

@@ -175,7 +175,7 @@ func (c *cache) resolveWithPublished(r *resolve.Resolution, g *initialWeights) e
 	if err := c.checkSettings(f, g); err != nil {
 		return err
 	}
-	taken, err := g.resolveWithConfig(r, g.config.Model, g.config.Input)
+	taken, err := g.resolveWithConfig(r, jobfacts.Published{Model: g.config.Model, Input: g.config.Input, Exact: g.config.Converted != nil})
 	if err != nil {
 		return fmt.Errorf("config.json of %s: %w", g.model.Name, err)
 	}
@@ -218,18 +218,19 @@ func (c *cache) checkConfig(f *job.File, g *initialWeights) (describesJob bool, 
 
 // resolveWithConfig resolves a job with the model and the input settings that its weights were published
 // with. It returns the settings that the job has taken.
-func (g *initialWeights) resolveWithConfig(r *resolve.Resolution, model string, input []string) (taken []string, err error) {
+func (g *initialWeights) resolveWithConfig(r *resolve.Resolution, published jobfacts.Published) (taken []string, err error) {
 	if !r.File.NamesModel() && g.config.Converted == nil {
-		taken = []string{"model=" + model}
+		taken = []string{"model=" + published.Model}
 	}
-	r.Facts.Published = &jobfacts.Published{Model: model, Input: input}
+	r.Facts.Published = &published
 	if err := g.describeModule(r); err != nil {
 		return nil, err
 	}
 	err = r.Resolve()
-	return append(taken, lists.Where(input, func(setting string) bool {
-		key, _, _ := strings.Cut(setting, "=")
-		return r.File.Origin(key) == job.OriginWeights
+	return append(taken, lists.Where(published.Input, func(setting string) bool {
+		key, value, _ := strings.Cut(setting, "=")
+		uncropped := key == "input.fit" && value != r.File.Input.Fit || key == "input.crop_pct" && r.File.Input.CropPct == 0
+		return r.File.Origin(key) == job.OriginWeights && !uncropped
 	})...), err
 }
 

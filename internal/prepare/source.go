@@ -58,6 +58,9 @@ type Opener struct {
 	held    *data.Set          // see ForVisitor
 	scorers []*scoring.Network // see ScoredBy
 	needed  []string           // see needing
+
+	isTrial      bool            // see trialPreparer
+	trialWeights *initialWeights // likewise
 }
 
 func (o Opener) tell(notices ...notice.Notice) {

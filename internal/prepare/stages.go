@@ -58,6 +58,8 @@ func (p *preparation) stages() []stage {
 		{p.checkDroppedClasses, toTrain},
 		{p.compareWithPredecessor, toTrain},
 		// The resolver asks for the remaining facts. The recipe is then complete.
+		{p.offerMirrorTests, toTrain | toCheck | forVisitor},
+		{p.validateRisks, toTrain | forVisitor},
 		{p.finishResolving, toTrain | toCheck | forVisitor},
 		{p.checkExpected, toTrain | toCheck},
 		{p.checkSensitivity, toTrain | toCheck},
@@ -80,6 +82,8 @@ type preparation struct {
 
 	weights *initialWeights // nil if the job has none to load
 	teacher *teacherModel   // nil likewise
+
+	mirrorTests mirrorTests
 	// show tells the user what is not among the job's own Cautions, because it reaches the result with its set.
 	show func(...notice.Notice)
 }
@@ -197,9 +201,8 @@ func (p *preparation) checkTeacher(context.Context) error {
 }
 
 // finishResolving completes the file and the recipe, and fits the weights to the network.
-func (p *preparation) finishResolving(ctx context.Context) error {
+func (p *preparation) finishResolving(context.Context) error {
 	r := &p.resolution
-	images := p.offerMirrorTests(ctx)
 	var err error
 	if p.loadsWeights() {
 		err = p.loadWeights()
@@ -209,7 +212,7 @@ func (p *preparation) finishResolving(ctx context.Context) error {
 			err = resolve.CheckWeightsLoaded(r.File, r.Recipe)
 		}
 	}
-	return cmp.Or(images.err, failure.Usage(err))
+	return cmp.Or(p.mirrorTests.err, failure.Usage(err))
 }
 
 // loadWeights resolves the job with its initial values, and tells of the choices.

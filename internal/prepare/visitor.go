@@ -17,6 +17,9 @@ import (
 
 // readPinnedWeights opens the job's weights if the file lacks only the values of a model's pinned ones.
 func (p *preparation) readPinnedWeights(ctx context.Context) (err error) {
+	if p.trialWeights != nil {
+		return p.takeTrialWeights()
+	}
 	named := p.File.Weights
 	isPin := func(m zoo.Model) bool { return m.Pretrained != zoo.Pin{} && m.Pretrained.Address() == named.From }
 	if named.Loaded != (job.Loaded{}) || !slices.ContainsFunc(zoo.All, isPin) {

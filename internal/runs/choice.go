@@ -3,7 +3,6 @@ package runs
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"convoy/api"
@@ -19,6 +18,19 @@ type ModelChoiceJSON struct {
 	Metric     string          `json:"metric"` // of the candidates' scores
 	Candidates []CandidateJSON `json:"candidates"`
 	Reason     string          `json:"reason"` // why the chosen candidate has won
+	// Trainings are the ways to fine-tune the chosen network that were tried.
+	Trainings []TrainingJSON `json:"trainings,omitempty"`
+	// InputMayBeTooSmall says that the chosen candidate has learned little, and that the images have more detail.
+	InputMayBeTooSmall bool `json:"input_may_be_too_small,omitempty"`
+}
+
+// TrainingJSON is a way to fine-tune a network that was tried on a sample of the training images.
+type TrainingJSON struct {
+	Training string `json:"training"` // such as "all layers, flips"
+	// Score is measured on ScoredImages held-out training images. It is missing if it is undefined.
+	Score        *float64 `json:"score,omitempty"`
+	ScoredImages int      `json:"scored_images"`
+	Chosen       bool     `json:"is_chosen"`
 }
 
 // CandidateJSON is a network that the model auto has considered.
@@ -47,16 +59,26 @@ func ModelChoiceOf(c *api.ModelChoice) *ModelChoiceJSON {
 			cheapest = min(cheapest, k.Macs)
 		}
 	}
-	return &ModelChoiceJSON{Effort: int(c.Effort), Metric: c.Metric, Reason: c.Reason, Candidates: lists.Map(c.Candidates, func(k *api.Candidate) CandidateJSON {
-		j := CandidateJSON{
-			Model: k.Model, FromScratch: !k.Pretrained, Chosen: k.Chosen, Excluded: k.Excluded, Height: int(k.Height), Width: int(k.Width),
-			ScoredImages: int(k.ScoredImages), MACs: k.Macs, RelativeCost: float64(k.Macs) / float64(cheapest),
-		}
-		if k.ScoredImages > 0 && !math.IsNaN(k.Score) && !math.IsInf(k.Score, 0) {
-			j.Score = &k.Score
-		}
-		return j
-	})}
+	return &ModelChoiceJSON{
+		Effort: int(c.Effort), Metric: c.Metric, Reason: c.Reason, InputMayBeTooSmall: c.InputMayBeTooSmall,
+		Candidates: lists.Map(c.Candidates, func(k *api.Candidate) CandidateJSON {
+			return CandidateJSON{
+				Model: k.Model, FromScratch: !k.Pretrained, Chosen: k.Chosen, Excluded: k.Excluded, Height: int(k.Height), Width: int(k.Width),
+				Score: definedScore(k.Score, k.ScoredImages), ScoredImages: int(k.ScoredImages), MACs: k.Macs, RelativeCost: float64(k.Macs) / float64(cheapest),
+			}
+		}),
+		Trainings: lists.Map(c.Trainings, func(t *api.TrainingTrial) TrainingJSON {
+			return TrainingJSON{Training: t.Training, Score: definedScore(t.Score, t.ScoredImages), ScoredImages: int(t.ScoredImages), Chosen: t.Chosen}
+		}),
+	}
+}
+
+// definedScore returns nil unless a score is finite, and was measured on some images.
+func definedScore(score float64, images uint32) *float64 {
+	if images == 0 || math.IsNaN(score) || math.IsInf(score, 0) {
+		return nil
+	}
+	return &score
 }
 
 // ModelChoiceIn returns the choice of a job's network, or nil if its model was not auto.
@@ -70,19 +92,24 @@ func (k CandidateJSON) title() string {
 
 func (k CandidateJSON) input() string { return fmt.Sprintf("%d×%d", k.Height, k.Width) }
 
-// Table returns the headings and a row for each candidate that has a score. It returns nil if none has one.
-func (c *ModelChoiceJSON) Table() (rows [][]string) {
+// Tables returns the table of the candidates and that of the trainings. Each has the headings, and a row for each
+// trial with a score. A table without such a row is left out.
+func (c *ModelChoiceJSON) Tables() [][][]string {
 	metric := target.MetricNamed(c.Metric)
+	candidates := [][]string{{"Candidate", "Input", "CV " + printable.Text(metric.Words), "Images", "Prediction cost", ""}}
 	for _, k := range c.Candidates {
 		if k.Score != nil {
 			cost := fmt.Sprintf("%.1f×", k.RelativeCost)
-			rows = append(rows, []string{k.title(), k.input(), metric.Format(*k.Score), fmt.Sprint(k.ScoredImages), cost, text.If(k.Chosen, "chosen")})
+			candidates = append(candidates, []string{k.title(), k.input(), metric.Format(*k.Score), fmt.Sprint(k.ScoredImages), cost, text.If(k.Chosen, "chosen")})
 		}
 	}
-	if rows == nil {
-		return nil
+	trainings := [][]string{{"Training", "Held-out " + printable.Text(metric.Words), "Images", ""}}
+	for _, t := range c.Trainings {
+		if t.Score != nil {
+			trainings = append(trainings, []string{printable.Text(t.Training), metric.Format(*t.Score), fmt.Sprint(t.ScoredImages), text.If(t.Chosen, "chosen")})
+		}
 	}
-	return slices.Insert(rows, 0, []string{"Candidate", "Input", "CV " + printable.Text(metric.Words), "Images", "Prediction cost", ""})
+	return lists.Where([][][]string{candidates, trainings}, func(rows [][]string) bool { return len(rows) > 1 })
 }
 
 // Winner names the chosen network and its input.
@@ -91,13 +118,16 @@ func (c *ModelChoiceJSON) Winner() string {
 	return fmt.Sprintf("%s at %s pixels", k.title(), k.input())
 }
 
-// Sentences say why the winner was chosen, and why other candidates could not be.
+// Sentences say why the winner was chosen, why other candidates could not be, and whether the input may be too small.
 func (c *ModelChoiceJSON) Sentences() []string {
 	all := []string{fmt.Sprintf("The network is %s, because %s.", c.Winner(), printable.Text(c.Reason))}
 	for _, k := range c.Candidates {
 		if k.Excluded != "" {
 			all = append(all, fmt.Sprintf("%s is left out, because %s.", k.title(), strings.TrimSuffix(printable.Text(k.Excluded), ".")))
 		}
+	}
+	if c.InputMayBeTooSmall {
+		all = append(all, "It has learned little, and its input may be too small for the details that matter: try a larger --resize.")
 	}
 	return all
 }

@@ -13,7 +13,7 @@ func PrintChoice(out *Printer, c *runs.ModelChoiceJSON) {
 	if c == nil {
 		return
 	}
-	if rows := c.Table(); rows != nil {
+	for _, rows := range c.Tables() {
 		rows[0] = lists.Map(rows[0], strings.ToUpper)
 		out.Table(layout.Table{}, rows)
 	}

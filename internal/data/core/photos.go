@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"image"
 	"sync"
 
 	"convoy/internal/data/dataset"
@@ -11,6 +12,7 @@ import (
 	"convoy/internal/data/resize"
 	"convoy/internal/data/shard"
 	"convoy/internal/job/coding"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/threads"
 	"convoy/job"
 )
@@ -55,9 +57,9 @@ type photoSplit struct {
 
 func (s photoSplit) Len() int { return s.stored.Len() }
 
-// AspectRatios returns width ÷ height for a fixed sample of at most 64 training photos. It returns nil if
+// sampledSizes returns the stored sizes of a fixed sample of at most 64 training photos. It returns nil if
 // all images have the manifest's size, or if they would have to be downloaded. s may be nil.
-func (s *Set) AspectRatios() (ratios []float32) {
+func (s *Set) sampledSizes() (sizes []image.Point) {
 	if s == nil || s.life != nil && (s.cache == nil || s.remote) {
 		return nil
 	}
@@ -72,10 +74,26 @@ func (s *Set) AspectRatios() (ratios []float32) {
 		first, end := k*all/n, (k+1)*all/n
 		stored, _ = photos.stored.Record(int(first+k%(end-first)), stored) // shapes may alternate
 		if _, height, width, err := photo.Shape(stored); err == nil {      // training reports a damaged photo
-			ratios = append(ratios, float32(width)/float32(height))
+			sizes = append(sizes, image.Pt(width, height))
 		}
 	}
+	return sizes
+}
+
+// AspectRatios returns width ÷ height for the photos of sampledSizes. s may be nil.
+func (s *Set) AspectRatios() (ratios []float32) {
+	for _, size := range s.sampledSizes() {
+		ratios = append(ratios, float32(size.X)/float32(size.Y))
+	}
 	return ratios
+}
+
+// Downscaled reports whether most photos of sampledSizes fill the side to which the set reduces them. Their files
+// then almost always have more pixels.
+func (s *Set) Downscaled() bool {
+	sizes := s.sampledSizes()
+	filling := lists.Where(sizes, func(size image.Point) bool { return min(size.X, size.Y) >= s.Manifest.Photos.Side })
+	return 2*len(filling) > len(sizes)
 }
 
 // photoWork is the memory for decoding one photo.

@@ -19,6 +19,7 @@ func ForJob(ctx context.Context, set *core.Set, dir string) *api.Copies {
 		return nil
 	}
 	m, facts := set.Manifest, WithTwoClasses(Of(set), set.Manifest)
+	facts.Downscaled = set.Downscaled()
 	sizes, _ := core.ClassSizes(ctx, set)
 	if sizes != nil {
 		facts.Classes = api.NewClassSizes(sizes[core.Train], sizes[core.Val], sizes[core.Test])

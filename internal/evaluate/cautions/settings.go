@@ -1,6 +1,8 @@
 package cautions
 
 import (
+	"slices"
+
 	"convoy/api"
 	"convoy/internal/job/coding"
 	"convoy/internal/notice"
@@ -10,6 +12,7 @@ import (
 // These are the kinds of cautions about settings, often defaults, that may have harmed a result.
 const (
 	Cropped    = "cropped"     // the result is weak, and the network saw only the middle of long images
+	Downscaled = "downscaled"  // the network has learned nothing, and saw fewer pixels than the images have
 	WorseStage = "worse_stage" // the model was better at the end of an earlier stage
 	Mirrored   = "mirrored"    // the network, which saw mirror images, does not tell its classes apart
 )
@@ -26,7 +29,7 @@ func (e Evaluated) harms() []Caution {
 	if later == nil {
 		later = e.mirrored(s.Course)
 	}
-	return append(e.cropped(s), later...)
+	return slices.Concat(e.cropped(s), e.downscaled(s), later)
 }
 
 // A result below goodScore has room for the gain from whole images.
@@ -43,6 +46,15 @@ func (e Evaluated) cropped(s *api.JobStatus) []Caution {
 	}
 	return []Caution{Caution{CroppedImages: lost.Photos, CroppedLength: lost.Length}.saying(
 		notice.Cautionf(Cropped, "The centre crop %s.", lost).Advise("If their ends matter, train with `%s`.", coding.CropFlags(e.Recipe.Input)))}
+}
+
+func (e Evaluated) downscaled(s *api.JobStatus) []Caution {
+	if !s.GetCopies().GetDownscaled() || e.critic().answers(e) == nil {
+		return nil
+	}
+	height, width := e.Recipe.Input.Resized(e.Recipe.Data)
+	return []Caution{Caution{}.saying(notice.Cautionf(Downscaled, "The images were reduced to %d×%d pixels, which can erase small marks.", height, width).
+		Advise("If those matter, train with a larger input, such as `--resize %d`, or cut the images into tiles.", 2*max(height, width)))}
 }
 
 func (e Evaluated) stopMirroring() string {

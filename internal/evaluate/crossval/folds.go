@@ -157,24 +157,24 @@ func Predict(ctx context.Context, set *core.Set, from Models, done func()) (*Hel
 	return p.HeldOut, p.calibrate(ctx, m, from)
 }
 
-// Evaluate is Predict without a calibration, and returns only the pooled metrics. After each fold it calls
-// enough with those of the folds so far, and skips the remaining folds if that returns true.
-func Evaluate(ctx context.Context, set *core.Set, from FoldModels, enough func(Pooled) bool) (pooled Pooled, _ error) {
+// Evaluate is Predict without a calibration. After each fold it calls enough with the predictions of the folds so
+// far, and skips the remaining folds if that returns true.
+func Evaluate(ctx context.Context, set *core.Set, from FoldModels, enough func(Predictions) bool) (soFar Predictions, _ error) {
 	p, err := newPredictor(ctx, set)
 	if err != nil {
-		return pooled, err
+		return soFar, err
 	}
 	for fold := range set.Manifest.Folds {
 		if err := p.predictFold(ctx, set.Manifest, from, fold); err != nil {
-			return pooled, err
+			return soFar, err
 		}
-		soFar := p.Predictions()
+		soFar = p.Predictions()
 		soFar.Examples = lists.Where(soFar.Examples, func(e Example) bool { return e.Logits != nil })
-		if pooled = soFar.Pooled(); enough(pooled) {
+		if enough(soFar) {
 			break
 		}
 	}
-	return pooled, nil
+	return soFar, nil
 }
 
 // newPredictor returns a predictor that has the labels of a set's examples, and no logits yet.

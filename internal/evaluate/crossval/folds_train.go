@@ -77,6 +77,9 @@ type Jobs struct {
 	Progress func(fold int, share float64)
 }
 
+// foldCacheBytes limits the cached outputs of the frozen layers in a fold. A sample's features need far less.
+const foldCacheBytes = 256 << 20
+
 func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	r, set := j.Folds[fold].Recipe, j.Folds[fold].Set
 	net, err := models.ForRecipe(r)
@@ -95,6 +98,7 @@ func (j Jobs) fold(ctx context.Context, fold int) (model, error) {
 	}
 	defer c.Close()
 	c.SetCancelChannel(ctx.Done())
+	c.UseFeatureCache(compute.NewFeatureCache(foldCacheBytes), foldCacheBytes)
 	if err := errors.Join(train(ctx, c, trainState, func(share float64) { j.Progress(fold, share) }), set.Err()); err != nil {
 		return nil, err
 	}

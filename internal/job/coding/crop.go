@@ -81,5 +81,5 @@ func (l CropLoss) String() string {
 
 // CropFlags returns the flags with which a job sees whole photos.
 func CropFlags(in job.Input) string {
-	return "--fit pad" + text.If(cmp.Or(in.CropPct, 1) < 1, " --set input.crop_pct=1")
+	return "--fit squash" + text.If(cmp.Or(in.CropPct, 1) < 1, " --set input.crop_pct=1")
 }

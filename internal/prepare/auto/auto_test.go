@@ -5,16 +5,13 @@ package auto
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
 	"convoy/internal/data/core"
-	"convoy/internal/hub"
 	"convoy/internal/lists"
 	"convoy/internal/target"
 	"convoy/internal/test/skip"
-	"convoy/internal/zoo"
 	"convoy/job"
 )
 
@@ -24,15 +21,15 @@ func TestBudget(t *testing.T) {
 		overrides    string
 		want         string // the side of each candidate, or out
 	}{
-		{300, 32, "", "112 128 0"},
-		{99, 500, "", "112 128 out"},
-		{4000, 28, "", "112 128 0"},
-		{12_000, 43, "", "56 64 0"},
+		{300, 32, "", "126 128 0"},
+		{99, 500, "", "126 128 out"},
+		{4000, 28, "", "126 128 0"},
+		{12_000, 43, "", "70 64 0"},
 		{27_000, 64, "", "70 64 0"},
 		{50_000, 32, "", "out out 0"},
 		{50_000, 32, "model.pretrained=true", "56 64"},
-		{50_000, 32, "input.resize=224", "112 128 0"}, // the typed size takes the place of these
-		{1_000_000, 128, "", "112 128 0"},
+		{50_000, 32, "input.resize=224", "126 128 0"}, // the typed size takes the place of these
+		{1_000_000, 128, "", "126 128 0"},
 		{500, 500, "effort=2", "224 160 0"},
 		{300, 32, "teacher=big", "128 0"},
 	} {
@@ -72,9 +69,10 @@ func TestDecide(t *testing.T) {
 		all := candidatesFor(job.File{})
 		all[0].file.Weights.Freeze = []string{"backbone"}
 		for i, k := range all {
+			k.sample = &sample{ofImages: c.images}
 			k.multiplyAdds, k.score = []int{80, 4, 1}[i], score{value: c.scores[i], images: 600, trainedOn: []int{480, 480, 300}[i]}
 		}
-		winner, reason := decide(all, &sample{ofImages: c.images}, metric{target.MetricNamed(c.metric)})
+		winner, reason := decide(all, metric{target.MetricNamed(c.metric)})
 		if winner.name() != c.want || !strings.Contains(reason, c.reason) {
 			t.Errorf("%s of %v, for %d images: %s, because %s; want %s", c.metric, c.scores, c.images, winner.name(), reason, c.want)
 		}
@@ -83,12 +81,19 @@ func TestDecide(t *testing.T) {
 
 func TestOnlyAClearGapIsHopeless(t *testing.T) {
 	all := candidatesFor(job.File{})
+	for _, k := range all {
+		k.sample = &sample{ofImages: 108}
+	}
 	all[1].score = score{value: 0.9, images: 108, trainedOn: 87}
 	for _, c := range []struct {
 		soFar score
 		want  bool
-	}{{score{0.85, 54, 54}, false}, {score{0.85, 5400, 54}, true}, {score{0.7, 54, 54}, true}} {
-		if got := isHopeless(all[2], c.soFar, all[:2], &sample{ofImages: 108}, metric{target.MetricNamed(job.MetricAccuracy)}); got != c.want {
+	}{
+		{score{value: 0.85, images: 54, trainedOn: 54}, false},
+		{score{value: 0.85, images: 5400, trainedOn: 54}, true},
+		{score{value: 0.7, images: 54, trainedOn: 54}, true},
+	} {
+		if got := isHopeless(all[2], c.soFar, all[:2], metric{target.MetricNamed(job.MetricAccuracy)}); got != c.want {
 			t.Errorf("%v behind 90 %%: hopeless is %v", c.soFar, got)
 		}
 	}
@@ -104,32 +109,9 @@ func TestTrialFromScratchFollowsTypedEpochs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := candidate{file: typed}
-	keys := strings.Join(k.trialKeys(&sample{set: drawn, ofImages: 80}, metric{}), " ")
+	k := candidate{file: typed, sample: &sample{set: drawn, ofImages: 80}}
+	keys := strings.Join(k.trialKeys(), " ")
 	if !strings.Contains(keys, "epochs=6") || strings.Contains(keys, "optimizer") {
 		t.Errorf("a quarter of the images get %s: want twice the epochs, and no other key of the user", keys)
-	}
-}
-
-// If a backbone's input differed from its weights', the winner would have to read its images a second time.
-func TestInputsAreThoseOfThePinnedWeights(t *testing.T) {
-	skip.Long(t)
-	skip.Offline(t)
-	h, err := hub.FromEnvironment(func(path string) string { return path })
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.Note = func(text string) { t.Log(text) }
-	for _, b := range backbones {
-		m, _ := zoo.Find(b.model)
-		published, err := h.Open(t.Context(), m.Pretrained.Address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		config, err := published.Config(t.Context())
-		want := lists.Where(config.Input, func(setting string) bool { return !strings.HasPrefix(setting, "input.resize=") })
-		if err != nil || !slices.Equal(b.input, want) {
-			t.Errorf("%s has %v, and its weights %v: %v", b.model, b.input, want, err)
-		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"convoy/api"
-	"convoy/internal/data/core"
 	"convoy/internal/jobfacts"
 	"convoy/internal/lists"
 	"convoy/internal/prepare/resolve"
@@ -26,24 +25,16 @@ type backbone struct {
 	sideStep, minSide int
 	// slow says that it predicts too slowly for a student, whose purpose is to be faster than its teacher.
 	slow bool
-	// input repeats the preprocessing in the config.json of the pinned weights. With it the images can be
-	// read and the candidates checked before anything is downloaded. The job takes the file's own settings.
-	input []string
 }
 
-// A level is the input size of a backbone, and the effort of its recipe, as in jobfacts.Choice.
-type level struct{ side, effort int }
+// A level is the input size of a backbone, and the effort of its recipe, as in jobfacts.Choice. largerSide is the
+// size that is tried if the backbone learns little.
+type level struct{ side, largerSide, effort int }
 
 // backbones are in the order of preference for a set that is too small to compare them.
 var backbones = []backbone{
-	{
-		model: "dinov2-small", levels: [...]level{{112, 0}, {224, 0}, {224, 1}, {224, 2}}, sideStep: 14, minSide: 56, slow: true,
-		input: []string{"input.fit=crop", "input.crop_pct=0.875", "input.filter=bicubic", "input.crop_rounding=down", "input.normalize=imagenet"},
-	},
-	{
-		model: "mobilenet-v3-large", levels: [...]level{{128, 0}, {160, 1}, {192, 2}, {224, 3}}, sideStep: 32, minSide: 64,
-		input: []string{"input.fit=crop", "input.crop_pct=0.875", "input.filter=bicubic", "input.normalize=imagenet"},
-	},
+	{model: "dinov2-small", levels: [...]level{{126, 224, 0}, {224, 448, 0}, {224, 448, 1}, {224, 448, 2}}, sideStep: 14, minSide: 56, slow: true},
+	{model: "mobilenet-v3-large", levels: [...]level{{128, 224, 0}, {160, 320, 1}, {192, 384, 2}, {224, 448, 3}}, sideStep: 32, minSide: 64},
 }
 
 // Weights returns the addresses of the weights that a choice may download.
@@ -71,6 +62,7 @@ type candidate struct {
 	excluded string    // why it cannot be chosen, or ""
 
 	// resolve sets these.
+	sample        *sample // as it is stored for the candidate's trial
 	file          job.File
 	height, width int
 	multiplyAdds  int
@@ -100,6 +92,11 @@ func needsWeights(typed job.File) bool { return typed.Pretrained || len(typed.We
 
 func (k *candidate) name() string { return cmp.Or(k.Model, scratchName) }
 
+// describe names a candidate with its input, because a backbone may have been tried with two.
+func (k *candidate) describe() string {
+	return fmt.Sprintf("%s at %d×%d pixels", k.name(), k.height, k.width)
+}
+
 // fitBudget reduces a backbone's input if enlarging the images of a large set would cost too much, and excludes
 // a candidate that does not suit the set's size. It never reduces the input below the images' own size.
 func (k *candidate) fitBudget(typed job.File, s *sample) {
@@ -127,13 +124,16 @@ func (k *candidate) enter(r *resolve.Resolution) {
 	choice := k.Choice
 	r.Facts.Choice, r.Facts.FindsWeights, r.Facts.Published = &choice, true, nil
 	if k.backbone != nil {
-		r.Facts.Published = &jobfacts.Published{Model: k.Model, Input: k.backbone.input}
+		m, _ := zoo.Find(k.Model) // so the images can be read and the candidates checked before anything is downloaded
+		r.Facts.Published = &jobfacts.Published{Model: k.Model, Input: m.Pretrained.InputSettings()}
 	}
 }
 
-// resolve completes the user's job with the candidate, for the set with the manifest m. It returns an error if
-// the job's own keys do not suit the candidate.
-func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifest, s *sample) error {
+// resolve completes the user's job with the candidate. It returns an error if the job's own keys do not suit the
+// candidate.
+func (k *candidate) resolve(typed job.File, images storedImages) error {
+	r, s := images.facts, images.sample
+	k.sample = s
 	withoutImages := resolve.NewResolution(typed) // r's images are stored for another candidate, which gives the job an input.fit
 	k.enter(&withoutImages)
 	if err := withoutImages.Resolve(); err != nil {
@@ -143,7 +143,7 @@ func (k *candidate) resolve(typed job.File, r resolve.Resolution, m core.Manifes
 		return err
 	}
 	k.enter(&r)
-	r.SetData(m)
+	r.SetData(images.set.Manifest)
 	if err := r.Resolve(); err != nil {
 		return err
 	}
@@ -170,8 +170,9 @@ var sharedKeys = []string{"input.fit", "input.crop_pct", "input.filter", "precis
 
 // trialKeys returns the job of the candidate's trial, as overrides. It has the default recipe, because the user's
 // was meant for the whole set.
-func (k *candidate) trialKeys(s *sample, m metric) []string {
-	keys := []string{"data=" + s.set.Manifest.Name, fmt.Sprintf("input.resize=%dx%d", k.height, k.width)}
+func (k *candidate) trialKeys() []string {
+	s := k.sample
+	keys := []string{fmt.Sprintf("input.resize=%dx%d", k.height, k.width)}
 	if k.backbone == nil {
 		keys = append(keys, "model.pretrained=false", fmt.Sprint("effort=", k.Effort), fmt.Sprint("data.folds=", scratchFolds), "input.fit="+job.FitSquash)
 		if k.file.Gives("epochs") { // few epochs harm this candidate most; an effort gives a smaller set more in the same way
@@ -180,9 +181,6 @@ func (k *candidate) trialKeys(s *sample, m metric) []string {
 		}
 	} else {
 		keys = append(keys, "model="+k.Model, "model.pretrained=true", "model.freeze="+nn.Backbone, fmt.Sprint("data.folds=", s.set.Manifest.Folds))
-	}
-	if m.Name == job.MetricBalancedAccuracy {
-		keys = append(keys, "class_weights=balanced")
 	}
 	typed := lists.Where(k.file.Values(), func(v job.Value) bool { return v.Origin == job.OriginTyped && slices.Contains(sharedKeys, v.Key) })
 	return append(keys, lists.Map(typed, func(v job.Value) string { return v.Key + "=" + v.Value })...)

@@ -28,8 +28,11 @@ type sample struct {
 	set      *core.Set // in folds; nil if it has too few images or groups for that
 	ofImages int       // the labelled training images of the whole set
 
-	side          int // the median of the shorter sides of the stored images
-	height, width int // of all images, or 0 if their sizes differ
+	side          int       // the median of the shorter sides of the stored images
+	longerSide    int       // likewise
+	aspectRatios  []float32 // width ÷ height of some images
+	downscaled    bool      // the files of most images have more pixels
+	height, width int       // of all images, or 0 if their sizes differ
 
 	scores map[string]score // of the trials so far, by their keys
 }
@@ -40,7 +43,7 @@ func (c *Chooser) sampleOf(ctx context.Context, set *core.Set) (*sample, error) 
 	if s := c.samples[key]; s != nil {
 		return s, nil
 	}
-	s := &sample{ofImages: set.Manifest.Labelled(), scores: map[string]score{}}
+	s := &sample{ofImages: set.Manifest.Labelled(), downscaled: set.Downscaled(), scores: map[string]score{}}
 	drawn, err := core.TrainingSample(ctx, set, min(max(s.ofImages/sampleShare, minSample), maxSample))
 	if err != nil {
 		return nil, err
@@ -63,10 +66,11 @@ func (c *Chooser) sampleOf(ctx context.Context, set *core.Set) (*sample, error) 
 func (s *sample) measure(drawn *core.Set) {
 	var image core.Photo
 	all := drawn.Train.Len()
-	sides := make([]int, min(all, measuredImages))
+	sides, longerSides := make([]int, min(all, measuredImages)), make([]int, min(all, measuredImages))
 	for k := range sides {
 		core.ReadImage(drawn, drawn.Train, k*all/len(sides), &image)
-		sides[k] = min(image.Height, image.Width)
+		sides[k], longerSides[k] = min(image.Height, image.Width), max(image.Height, image.Width)
+		s.aspectRatios = append(s.aspectRatios, float32(image.Width)/float32(image.Height))
 		if k == 0 {
 			s.height, s.width = image.Height, image.Width
 		} else if image.Height != s.height || image.Width != s.width {
@@ -74,7 +78,8 @@ func (s *sample) measure(drawn *core.Set) {
 		}
 	}
 	slices.Sort(sides)
-	s.side = sides[len(sides)/2]
+	slices.Sort(longerSides)
+	s.side, s.longerSide = sides[len(sides)/2], longerSides[len(sides)/2]
 }
 
 // inFolds deals a sample into probeFolds, or into one fold for each group. It returns nil for a single group.

@@ -183,7 +183,7 @@ func TestAutoChoosesByTheTrainingImagesAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := dryRunOf(t, "tints --seed 2 --threads 3"); !reflect.DeepEqual(got.ModelChoice, want.ModelChoice) {
-		t.Errorf("other test labels, another seed and more threads give %v, want %v", got.ModelChoice.Table(), want.ModelChoice.Table())
+		t.Errorf("other test labels, another seed and more threads give %v, want %v", got.ModelChoice.Tables(), want.ModelChoice.Tables())
 	}
 }
 
@@ -226,7 +226,7 @@ func TestAutoLeavesItsFeaturesToTheJob(t *testing.T) {
 		return found
 	}
 	probes := len(files())
-	command(t, strings.Fields("train --data tints --model dinov2-small --pretrained --resize 112 --epochs 1")...)
+	command(t, strings.Fields("train --data tints --model dinov2-small --pretrained --resize 126 --epochs 1")...)
 	if probes != 2 || len(files()) != 3 {
 		t.Errorf("%d files after the probes, and %d after the job: want 2, and one more for the test images", probes, len(files()))
 	}
@@ -344,7 +344,7 @@ func TestAutoOnAClusterAndInTheForm(t *testing.T) {
 		t.Errorf("the cluster has the digest %s after %v, and this machine %s after %v", remote.Digest, remote.ModelChoice, local.Digest, local.ModelChoice)
 	}
 
-	f, err := job.ParseOverrides("data=tints", "input.resize=112", "input.fit=crop")
+	f, err := job.ParseOverrides("data=tints", "input.resize=126", "input.fit=crop")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func inputCommand() *cobra.Command {
 		}
 		if err == nil {
 			r := resolve.NewResolution(f)
-			r.Facts.Published = &jobfacts.Published{Model: f.Model, Input: settings}
+			r.Facts.Published = &jobfacts.Published{Model: f.Model, Input: settings, Exact: true}
 			err = r.Resolve()
 			f = r.File
 		}
