@@ -77,19 +77,15 @@ func (f *draft) chooseTransfer() {
 	choose(f, OriginWeights, "checkpoint.keep", &f.Checkpoint.Keep, 1)
 }
 
+// chooseTransferAugment adds random crops only with an effort, whose trials validate them. The usual few epochs gain
+// little from crops, and some data sets lose much.
 func (f *draft) chooseTransferAugment() {
 	switch d, headOnly := f.data, f.headOnly(); {
 	case f.hasEffort():
 		f.strengthenTuning(d, headOnly)
-	case f.statesAugmentation():
-	case !d.Kind().Has(target.Cropping): // and a mirror would change a position or an angle
-		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, false)
-		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0)
-	case f.module() != nil && f.module().Ready:
-	case f.published() && !headOnly && f.Input.Fit == FitCrop: // the edges are lost anyway
-		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, true)
-		choose(f, OriginWeights, "augment.resized_crop", &f.Augment.ResizedCrop, 0.7)
-	case f.published() && !headOnly && f.module() == nil:
+	case f.statesAugmentation(), f.module() != nil && f.module().Ready:
+	case !d.Kind().Has(target.Cropping): // a mirror would change a position or an angle
+	case f.published() && !headOnly && f.Input.Fit != "":
 		choose(f, OriginWeights, "augment.flip", &f.Augment.Flip, true)
 	}
 }

@@ -172,7 +172,7 @@ var computedFrom = map[string]string{
 	"evaluation.flip":         "evaluation.views",
 	"early_stop.patience":     "early_stop.metric evaluation.views",
 	"loss":                    "label_smoothing",
-	"input.fit":               "augment.flip augment.resized_crop",
+	"input.fit":               "input.crop_pct augment.resized_crop",
 	"input.normalize":         "input.low input.high",
 	"input.pad":               "model.layers",
 	"input.resize":            "model.layers augment.shift augment.cutout",

@@ -35,7 +35,8 @@ type Facts struct {
 type Published struct {
 	Model string
 	Input []string // job keys with their values, such as input.resize=224
-	// Exact says that the job must keep the crop of Input: it only predicts, or a script has chosen the crop.
+	// Exact says that the job must keep the crop of Input: it only predicts, or it trains a PyTorch module, whose
+	// user will prepare images as that module's configuration or script says.
 	Exact bool
 }
 

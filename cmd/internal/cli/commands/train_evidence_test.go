@@ -56,14 +56,14 @@ func settingsOf(dry inputs.DryRunJSON, keys string) string {
 func TestPretrainedNetworksSeeWholeImages(t *testing.T) {
 	withTinyBackbones(t)
 	amongTints(t, 4)
-	const named = "tints --model mobilenet-v3-large --pretrained --resize 28"
+	const named = "tints --model mobilenet-v3-large --resize 28"
 	for flags, want := range map[string]string{
-		"tints":                             "squash  ",
-		named:                               "squash  ",
-		named + " --fit squash":             "squash  ",
-		named + " --effort 1":               "squash  ", // too few images to validate random crops
-		named + " --fit crop":               "crop 0.875 0.7",
-		named + " --set input.crop_pct=0.9": "squash 0.9 ",
+		"tints":                             "squash 0 0",
+		named:                               "squash 0 0",
+		named + " --fit squash":             "squash 0 0",
+		named + " --effort 1":               "squash 0 0", // too few images to validate random crops
+		named + " --fit crop":               "crop 0.875 0",
+		named + " --set input.crop_pct=0.9": "squash 0.9 0",
 	} {
 		if got := settingsOf(dryRunOf(t, flags), "input.fit input.crop_pct augment.resized_crop"); got != want {
 			t.Errorf("%s: fit, crop_pct and resized_crop are %q, want %q", flags, got, want)
@@ -89,7 +89,7 @@ func TestAutoTriesLargerInputsIfItLearnsLittle(t *testing.T) {
 			t.Errorf("%s: the inputs are %s, want %s", flags, got, want)
 		}
 	}
-	wantAll(t, 0, "train hard --model mobilenet-v3-large --pretrained --resize 28 --epochs 1", "reduced to 28×28 pixels", "--resize 56")
+	wantAll(t, 0, "train hard --model mobilenet-v3-large --resize 28 --epochs 1", "reduced to 28×28 pixels", "--resize 56")
 }
 
 func TestUpdateDropsACropThatHidesTheEvidence(t *testing.T) {
@@ -98,7 +98,7 @@ func TestUpdateDropsACropThatHidesTheEvidence(t *testing.T) {
 	atTheEnd := func(x, _ int) int { return 130 * max(0, 1-x/12) }
 	everywhere := func(int, int) int { return 120 }
 	amongFiles(t, slices.Concat(markedImages(t, "earlier", 8, 80, 32, everywhere), markedImages(t, "ends", 60, 84, 32, atTheEnd), markedImages(t, "middles", 60, 84, 32, everywhere))...)
-	command(t, strings.Fields("train earlier --model dinov2-small --pretrained --resize 28 --fit crop --out run")...)
+	command(t, strings.Fields("train earlier --model dinov2-small --resize 28 --fit crop --out run")...)
 	for flags, want := range map[string]string{"ends": "squash", "middles": "crop", "ends --fit crop": "crop"} {
 		if got := settingsOf(dryRunOf(t, flags+" --weights run"), "input.fit"); got != want {
 			t.Errorf("%s: the update has the fit %s, want %s", flags, got, want)
