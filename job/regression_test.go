@@ -12,7 +12,7 @@ var colonies = func() Data { d := pets; d.Target, d.Classes = TargetNumbers, 1; 
 
 func TestOnlyTheUserCropsARegression(t *testing.T) {
 	for overrides, want := range map[string]string{
-		"": "squash 0", "effort=4": "squash 0", "input.fit=pad": "pad 0", "input.fit=crop": "crop 0", "input.crop_pct=0.5": "crop 0.5",
+		"": "squash 0", "effort=4": "squash 0", "input.fit=pad": "pad 0", "input.fit=crop": "crop 0", "input.crop_pct=0.5": "squash 0.5",
 	} {
 		f, err := ParseOverrides(strings.Fields("model.pretrained=true " + overrides)...)
 		if err != nil {
@@ -22,8 +22,8 @@ func TestOnlyTheUserCropsARegression(t *testing.T) {
 		readAs := func(d Data) File {
 			return withFacts(f, Facts{Published: published, Images: &OpenedSet{Source: f.Data, Data: d}, Data: &d})
 		}
-		if fit := readAs(pets).Input.Fit; fit != FitCrop && overrides != "input.fit=pad" {
-			t.Errorf("%q: classes lose their crop, and get %s", overrides, fit)
+		if margin := readAs(pets).Input.CropPct; overrides == "input.fit=crop" && margin != 0.95 {
+			t.Errorf("%q: classes get the crop_pct %v, and not the published one", overrides, margin)
 		}
 		f = readAs(colonies)
 		if got := fmt.Sprint(f.Input.Fit, " ", f.Input.CropPct); got != want || f.Augment != (Augment{}) {

@@ -226,14 +226,14 @@ func TestFineTuningDoesNotFlipOneClassIntoAnother(t *testing.T) {
 		{"", jobfacts.MirroredClasses{}, true, ""},
 		{"", arrows, false, `classes "left" and "right"`},
 		{"", jobfacts.MirroredClasses{Unread: true}, true, "too large to download"},
-		{"augment.flip=true augment.resized_crop=0.7", arrows, true, ""},
+		{"augment.flip=true", arrows, true, ""},
 	} {
 		typed := typedJob(t, "model.pretrained=true "+c.overrides)
 		facts := photoFacts(typed)
 		facts.MirroredClasses = &c.found
 		f, trace, err := Resolve(typed, facts)
 		notes := strings.Join(trace.Notices().Lines(), "\n")
-		if want := (Augment{Flip: c.flips, ResizedCrop: 0.7}); err != nil || f.Augment != want || (notes == "") != (c.note == "") || !strings.Contains(notes, c.note) {
+		if want := (Augment{Flip: c.flips}); err != nil || f.Augment != want || (notes == "") != (c.note == "") || !strings.Contains(notes, c.note) {
 			t.Errorf("%+v: %+v with the notes %q and the error %v", c, f.Augment, notes, err)
 		}
 		if fold, _, _ := Resolve(f, Facts{Data: facts.Data}); fold.Augment != f.Augment {

@@ -42,7 +42,7 @@ func TestListed(t *testing.T) {
 	const want = "0 conv 6×28×28, 1 subsample 6×14×14, 2 relu 6×14×14, 3 conv 8×14×14, 4 sigmoid 8×14×14, 5 maxpool 8×7×7, 6 lrn 8×7×7, " +
 		"7.0.0 conv 4×7×7, 7.0.1 relu 4×7×7, 7.1.0 conv 2×7×7, 7.1.1 relu 2×7×7, 7.1.2 conv 3×7×7, 7.1.3 relu 3×7×7, " +
 		"7.2.0 conv 1×7×7, 7.2.1 relu 1×7×7, 7.2.2 conv 2×7×7, 7.2.3 relu 2×7×7, 7.3.0 maxpool 8×7×7, 7.3.1 conv 5×7×7, 7.3.2 relu 5×7×7, " +
-		"8 tanh 14×7×7, 9 scaled_tanh 14×7×7, 10 avgpool 14×3×3, 11 flatten 126×1×1, 12 dropout 126×1×1, 13 linear 12×1×1, 14 gap 12×1×1, 15 linear 10×1×1"
+		"7 inception 14×7×7, 8 tanh 14×7×7, 9 scaled_tanh 14×7×7, 10 avgpool 14×3×3, 11 flatten 126×1×1, 12 dropout 126×1×1, 13 linear 12×1×1, 14 gap 12×1×1, 15 linear 10×1×1"
 	var got []string
 	for _, l := range net.Layers() {
 		got = append(got, fmt.Sprintf("%s %s %v", l.Name, l.Type, l.Out))

@@ -10,7 +10,7 @@ import (
 const Long = "long_images"
 
 func (e *examined) long() Finding {
-	f := Finding{Kind: Long, Remedy: "published weights and --fit crop take only the centre: if the ends matter, train with --fit pad"}
+	f := Finding{Kind: Long, Remedy: "pretrained networks see them squashed to a square: if their details are small, give --resize a height and a width in their proportions"}
 	ratios := make([]float32, len(e.prints))
 	for at := range e.prints {
 		height, width := e.prints[at].Size()

@@ -28,7 +28,7 @@ func TestHarmfulSettings(t *testing.T) {
 		"collapse, then a gain": {before: 0.876, lowest: 0.612, after: 0.9, train: 1},
 		"dip":                   {before: 0.876, lowest: 0.82, after: 0.87, train: 1},
 		"dip by chance":         {before: 0.55, lowest: 0.485, after: 0.54, train: 1},
-		"long photos":           {long: true, before: 0.6, after: 0.6, train: 1, kind: Cropped, advice: "--fit pad"},
+		"long photos":           {long: true, before: 0.6, after: 0.6, train: 1, kind: Cropped, advice: "--fit squash"},
 		"long, but unharmed":    {long: true, before: 0.99, after: 0.99, train: 1},
 	} {
 		r := job.Recipe{
