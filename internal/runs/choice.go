@@ -26,7 +26,7 @@ type ModelChoiceJSON struct {
 
 // TrainingJSON is a way to fine-tune a network that was tried on a sample of the training images.
 type TrainingJSON struct {
-	Training string `json:"training"` // such as "all layers, flips"
+	Training string `json:"fine_tuning"` // such as "all layers, flips"
 	// Score is measured on ScoredImages held-out training images. It is missing if it is undefined.
 	Score        *float64 `json:"score,omitempty"`
 	ScoredImages int      `json:"scored_images"`

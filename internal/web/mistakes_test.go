@@ -51,7 +51,8 @@ func trained(t *testing.T, settings string, labels func(bright bool, i int) stri
 	if err := os.WriteFile(filepath.Join(dir, "metadata.csv"), []byte(table), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	file, err := job.Parse(fmt.Appendf(nil, "model: lenet-relu\ndata: {name: tiny, dir: %q%s}\nbatch: 8\nepochs: 4\nthresholds: best\noptimizer: {lr: 0.02}\n", dir, settings), "job file")
+	file, err := job.Parse(fmt.Appendf(nil, "model: {name: lenet-relu, init: auto}\ndata: {name: tiny, dir: %q%s}\ninput: {normalize: auto}\nbatch: 8\nepochs: 4\nthresholds: best\n"+
+		"optimizer: {lr: 0.02, momentum: 0, clip_norm: 0}\nschedule: constant\n", dir, settings), "job file")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func installModels(t *testing.T) {
 			Defaults: like.Defaults, Scales: like.Scales, Probe: like.Probe,
 			Layers:     func(classes int) nn.Chain { return tinyLayers(classes, like.Probe) },
 			Names:      zoo.Names{Timm: name},
-			Pretrained: zoo.Pin{Repository: "org/" + name, Commit: hubtest.Commit, Licence: "mit"},
+			Pretrained: zoo.Pin{Repository: "org/" + name, Commit: hubtest.Commit},
 		})
 	}
 	zoo.All = all
@@ -135,7 +135,9 @@ func (w *workspace) cachePinned(model string) string {
 		format = "transformers"
 	}
 	repository := strings.ReplaceAll(m.Pretrained.Repository, "/", "--")
-	return w.publish(hubCache+"/models--"+repository+"/snapshots/"+m.Pretrained.Commit, model, format)
+	dir := hubCache + "/models--" + repository + "/snapshots/" + m.Pretrained.Commit
+	w.fixture(dir+"/README.md", func() { writeFile(w.t, dir+"/README.md", []byte("---\nlicense: mit\n---\n")) })
+	return w.publish(dir, model, format)
 }
 
 // bareFile returns a file of weights without a config.json. A partial file lacks the second convolution.

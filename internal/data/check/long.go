@@ -22,6 +22,6 @@ func (e *examined) long() Finding {
 	if lost == (coding.CropLoss{}) {
 		return Finding{}
 	}
-	f.Summary = fmt.Sprintf("%s long: a square crop cuts off %.0f %% of the length", counting(len(f.Cases), "image is", "images are"), 100*lost.Length)
+	f.Summary = fmt.Sprintf("%s long: a square crop would cut off %.0f %% of the length", counting(len(f.Cases), "image is", "images are"), 100*lost.Length)
 	return f
 }

@@ -40,14 +40,14 @@ var features = []feature{
 	{"validation", smallNetwork + "data: {dir: shades, validation: 0.25}", "9415edafb1620643", 0},
 	{"photos", smallNetwork + "data: {dir: photos}\ninput: {resize: 28, fit: crop}", "76bf3ce9f67769d3", 0},
 	{"whitening", "model: {layers: [{type: whiten, kernel: 2}, {type: gap}, {type: linear, out: 2}]}\ndata: {dir: shades}", "aeb43f82bc3b8a1a", 0},
-	{"pretrained", "model: {name: lenet-bn, pretrained: true}\ndata: {dir: shades}", "a6a0233e9ecebb00", 0},
+	{"pretrained", "model: {name: lenet-bn, pretrained: true}\ndata: {dir: shades}", "e6184d307abf0183", 0},
 	{"weights of a run", "model: {weights: earlier}\ndata: {dir: shades}", "31e7bbde4858cb73", 0},
 	{"teacher", smallNetwork + "data: {dir: shades}\nteacher: earlier", "36f61c66445772fe", 0},
 	{"unlabelled images", smallNetwork + "data: {dir: shades, unlabelled_dir: other}\nteacher: earlier", "5e803c73cd46e807", 0},
 	{"folds", smallNetwork + "data: {dir: shades, folds: 2}", "939ce5abed356fc4", 2},
-	{"frozen folds", "model: {name: lenet-bn, pretrained: true, freeze: [backbone]}\ndata: {dir: shades, folds: 2}", "cf87ac180fa49cf1", 2},
+	{"frozen folds", "model: {name: lenet-bn, pretrained: true, freeze: [backbone]}\ndata: {dir: shades, folds: 2}", "ca2c7cfb536deb89", 2},
 	{"folds of a head", "model: {weights: deep, freeze: [backbone]}\ndata: {dir: shades, folds: 2}", "a4e4a034bf6b193d", 0},
-	{"pretrained folds", "model: {name: lenet-bn, pretrained: true}\ndata: {dir: shades, folds: 2}", "a1b316f4f473dc0a", 2},
+	{"pretrained folds", "model: {name: lenet-bn, pretrained: true}\ndata: {dir: shades, folds: 2}", "66bd8adf10fc42db", 2},
 	{"folds with a teacher", smallNetwork + "data: {dir: shades, folds: 2}\nteacher: earlier", "9815aa57ad02a5e8", 2},
 }
 

@@ -138,8 +138,9 @@ func resolves(t *testing.T, args ...string) (d resolution, ok bool) {
 
 // silentChanges lists the values that setting a key has changed, and that no note names. The keys
 // that choose model, weights, data, teacher and effort may change values that say that they come from these.
+// A record, or a job with loaded weights, has chosen its weights too.
 func silentChanges(key string, before, after resolution) (silent []string) {
-	chooses := regexp.MustCompile(`^(data\..*|model\.(name|layers|weights|pretrained)|teacher\.from|effort)$`).MatchString(key)
+	chooses := regexp.MustCompile(`^(data\..*|model\.(name|layers|weights|pretrained|loaded\..*)|record|teacher\.from|effort)$`).MatchString(key)
 	const drawn = "is set aside as a validation split" // which chooses other data
 	chooses = chooses || strings.Contains(before.notes, drawn) != strings.Contains(after.notes, drawn)
 	notes := slices.DeleteFunc(strings.Split(after.notes, "\n"), func(note string) bool { return strings.Contains(before.notes, note) })
@@ -150,7 +151,8 @@ func silentChanges(key string, before, after resolution) (silent []string) {
 		case now.Key == key || now.Value == was.Value:
 		case chooses && (now.Origin != job.OriginDefault || was.Origin != job.OriginDefault):
 		case adamOnly.MatchString(now.Key) && (now.Value == "" || was.Value == ""):
-		case slices.Contains(named, now.Key):
+		case slices.Contains(named, now.Key), slices.Contains(named, now.Key+"="+now.Value):
+		case now.Origin == job.OriginMaxSteps && slices.Contains(named, "max_steps"):
 		default:
 			silent = append(silent, fmt.Sprintf("%s from %q to %q", now.Key, was.Value, now.Value))
 		}

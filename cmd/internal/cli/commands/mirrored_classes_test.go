@@ -49,12 +49,14 @@ func TestPretrainedDoesNotMirrorLeftIntoRight(t *testing.T) {
 	writeArrowheads(t, "signs/left", -1)
 	writeArrowheads(t, "signs/either", 0)
 	const dry = "train --dry-run --model lenet-bn --pretrained --resize 32 --data "
-	if printed := wantAll(t, 0, dry+"arrows", `classes "left" and "right" look like each other's mirror images`, "resized_crop: 0.7"); strings.Contains(printed, "flip: true") {
+	if printed := wantAll(t, 0, dry+"arrows", `classes "left" and "right" look like each other's mirror images`); strings.Contains(printed, "flip: true") {
 		t.Errorf("left and right arrows are flipped:\n%s", printed)
 	}
 	wantAll(t, 0, dry+"signs", "flip: true") // a direction alone does no harm
 
 	wantAll(t, 0, "train --threads 1 --model lenet-bn --pretrained --resize 32 --epochs 1 --data signs --out signs-run", "digest")
 	writeArrowheads(t, "signs/right", 1)
-	wantAll(t, 0, "train --dry-run --weights signs-run --data signs", "flip: true", `mirrored as in the earlier run, but classes "left" and "right"`)
+	if printed := wantAll(t, 0, "train --dry-run --weights signs-run --data signs", `not mirrored, because classes "left" and "right"`); strings.Contains(printed, "flip: true") {
+		t.Errorf("the update flips left and right arrows:\n%s", printed)
+	}
 }

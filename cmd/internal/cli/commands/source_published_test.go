@@ -91,15 +91,16 @@ func TestTrainFromPublishedWeights(t *testing.T) {
 	s := hubtest.Start(t, "org/net", map[string][]byte{"config.json": []byte(config), "model.safetensors": values, "README.md": []byte("---\nlicense: mit\n---")})
 	first, shown := trained(t, strings.Fields("train --data set --weights org/net --epochs 1 --freeze backbone --out first -o json")...)
 	file, err := os.ReadFile(filepath.Join("first", "job.yaml"))
-	for _, want := range []string{"weights org/net: licence mit", "org/net@" + hubtest.Commit, "resize: 32", "std: [0.25, 0.25, 0.25]", "fit: crop", "filter: bicubic", "crop_pct: 0.9"} {
+	for _, want := range []string{"weights org/net: licence mit", "org/net@" + hubtest.Commit, "resize: 32", "std: [0.25, 0.25, 0.25]", "fit: squash", "filter: bicubic"} {
 		if !strings.Contains(shown+string(file), want) {
 			t.Errorf("no %q (%v) in\n%s%s", want, err, shown, file)
 		}
 	}
 	wantAll(t, 0, "job sweep sweep.yaml --dry-run -o json", `"lenet"`)
-	wantAll(t, 0, "job submit job.yaml --dry-run --weights net", "no licence is stated", "fit: crop")
-	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors", "fit: crop")
-	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors --set optimizer.lr=0.1", "fit: crop")
+	wantAll(t, 0, "job submit job.yaml --dry-run --weights net", "no licence is stated", "fit: squash")
+	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors", "fit: squash")
+	wantAll(t, 0, "job submit job.yaml --dry-run --weights net/model.safetensors --set optimizer.lr=0.1", "fit: squash")
+	wantAll(t, 0, "job submit job.yaml --dry-run --weights net --fit crop", "fit: crop", "crop_pct: 0.9")
 	if r, _ := trained(t, strings.Fields("train --data set --weights net --epochs 1 --freeze backbone --out folder -o json")...); r.Digest != first.Digest {
 		t.Errorf("digest %s from the folder, %s from the repository", r.Digest, first.Digest)
 	}

@@ -58,8 +58,8 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 
 func definitionOf(c *cobra.Command) string { return strings.ReplaceAll(commandName(c), " ", "-") }
 
-// copied matches a line with only a command or a link, which stay whole.
-var copied = regexp.MustCompile("^ *(`[^`]*`\\S*|.*coordinator (train --job|model \\w+) (runs|calibrated).*|https?://\\S+)$")
+// copied matches a line with only a command, a link or the path of downloaded weights, which stay whole.
+var copied = regexp.MustCompile("^ *(`[^`]*`\\S*|.*coordinator (train --job|model \\w+) (runs|calibrated).*|https?://\\S+|weights +\\S+)$")
 
 func (t tour) fits(command, text string) {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 	"convoy/internal/evaluate"
 	"convoy/internal/formats/picture"
 	"convoy/internal/system/failure"
+	"convoy/internal/text/printable"
 )
 
 // featureFlags are the flags of `model features`.
@@ -100,7 +101,7 @@ func (f *featureFlags) draw(c *cobra.Command, file *outfile.PictureFile, m evalu
 	return f.out.Show(c, cli.FileJSON{File: f.out.Path}, func(w io.Writer) error {
 		out := cli.Printer{To: w}
 		for _, g := range grids {
-			out.Printf("%s: %s; %s\n", f.out.Path, g.Title, g.Lines[0])
+			out.Printf("%s: %s; %s\n", printable.Text(f.out.Path), printable.Text(g.Title), printable.Text(g.Lines[0]))
 		}
 		return out.Err
 	})
