@@ -106,7 +106,7 @@ func (f *File) note(path string, n ast.Node) {
 func (f *File) noteGroup(path string, body ast.Node) {
 	entries, _ := entriesOf(body)
 	for _, e := range entries {
-		key := path + "." + e.Key.String()
+		key := path + "." + scalar(e.Key) // without the quotes of JSON
 		f.origin.at[key], f.origin.overridden[key] = f.origin.at[path], true
 		f.noteGroup(key, e.Value)
 	}

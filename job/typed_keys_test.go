@@ -272,3 +272,11 @@ func TestAScriptsOptimizerGetsNoDefaults(t *testing.T) {
 		}
 	}
 }
+
+// Python writes a group as JSON, whose keys have quotes.
+func TestKeysInQuotesCountAsTyped(t *testing.T) {
+	f, err := ParseOverrides("data=photos", `model={"layers": [{"type": "gap"}, {"type": "linear", "out": 3}]}`, `optimizer={"momentum": 0}`)
+	if err != nil || f.Model != Listed || f.Origin("optimizer.momentum") != OriginTyped {
+		t.Errorf("the model is %s, and the momentum has the origin %s: %v", f.Model, f.Origin("optimizer.momentum"), err)
+	}
+}
