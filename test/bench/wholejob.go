@@ -126,7 +126,7 @@ func withBaseline(rows []row) (ofEight []row) {
 
 // tuning returns the job file that fine-tunes ResNet-18 on the photos.
 func (m *machine) tuning(settings ...string) (job.File, error) {
-	return job.ParseOverrides(append([]string{"model.name=resnet18", "model.pretrained=true", "data.name=photos", "data.dir=" + m.photos}, settings...)...)
+	return job.ParseOverrides(append([]string{"model.name=resnet18", "model.pretrained=true", "input.fit=crop", "augment.resized_crop=0.7", "data.name=photos", "data.dir=" + m.photos}, settings...)...)
 }
 
 // wholeJobPhotos is the size of a set for which eight machines pay.

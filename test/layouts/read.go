@@ -43,7 +43,7 @@ type Example struct {
 
 // Overrides returns the job file's keys for a set's place and the flags of r.
 func Overrides(root string, r reading.Reading) []string {
-	overrides := []string{"data=" + root}
+	overrides := []string{"model=lenet-relu", "data=" + root} // the default model would need trials
 	for _, f := range r.Fields() {
 		if *f.Value != "" {
 			overrides = append(overrides, f.Key()+"="+*f.Value)

@@ -15,7 +15,8 @@ import convoy
 RANDOM = torch.Generator().manual_seed(1)
 LEVELS = torch.randint(150, (200, 3), generator=RANDOM)
 X = (torch.randint(100, (200, 3, 8, 8), generator=RANDOM) + LEVELS[..., None, None]).byte()
-RESNET = {"model": "resnet18", "pretrained": False, "lr": 0.01, "epochs": 1, "threads": 1}
+PLAIN_SGD = {"lr": 0.01, "batch": 256, "momentum": 0, "clip_norm": 0, "schedule": "constant", "normalize": "auto"}
+RESNET = {"model": "resnet18", "pretrained": False, "epochs": 1, "threads": 1, **PLAIN_SGD}
 
 
 class Net(nn.Module):
@@ -64,7 +65,7 @@ def test_a_regression_returns_in_its_units_and_continues_from_them(net, y):
     net.load_state_dict(run.state_dict())
     same = pytest.approx(run.test_metrics.mae, rel=2e-3)
     assert (net(X[160:] / 255) - y[160:]).abs().mean().item() == same
-    assert train(net, y, optimizer="sgd", lr=1e-9, epochs=1).test_metrics.mae == same
+    assert train(net, y, optimizer=torch.optim.SGD(net.parameters(), 1e-9), epochs=1).test_metrics.mae == same
 
 
 def test_a_head_in_other_units_is_replaced():

@@ -1,13 +1,12 @@
 """Repeats Convoy's default fine-tuning of a MobileNet or EfficientNet in PyTorch.
 
-Each argument is the job.yaml of a run of `train --pretrained --resize N` on a folder with
+Each argument is the job.yaml of a run of `train --model NAME --resize N` on a folder with
 train/CLASS and val/CLASS or test/CLASS. The weights, sizes, stages and rates come from that file,
 and the random numbers are PyTorch's. It prints one line of JSON for each job.
 """
 
 import argparse
 import json
-import math
 import pathlib
 from collections.abc import Callable
 from typing import Any
@@ -74,16 +73,15 @@ def train(
 def repeat(job: Settings) -> Settings:
     torch.manual_seed(job["seed"])
     folder, size = pathlib.Path(job["data"]["dir"]), job["input"]["resize"]
-    centre = transforms.Resize(math.floor(size / job["input"]["crop_pct"]), BICUBIC), transforms.CenterCrop(size)
-    crop = transforms.RandomResizedCrop(size, (job["augment"]["resized_crop"], 1), interpolation=BICUBIC)
-    augmented = photos(folder / "train", crop, transforms.RandomHorizontalFlip())
+    whole = transforms.Resize((size, size), BICUBIC)
+    augmented = photos(folder / "train", whole, transforms.RandomHorizontalFlip())
     labels = torch.tensor(augmented.targets)
     name = job["model"]["weights"].removeprefix("timm/").partition("@")[0]
     depth = STOCHASTIC_DEPTH if name.startswith("efficientnet") else 0
     backbone = timm.create_model(name, pretrained=True, num_classes=0, drop_path_rate=depth)
     backbone.to(memory_format=torch.channels_last)
 
-    cached = features(backbone, photos(folder / "train", *centre))
+    cached = features(backbone, photos(folder / "train", whole))
     head = nn.Linear(cached.shape[1], len(augmented.classes))
     nn.init.normal_(head.weight, std=0.01)
     nn.init.zeros_(head.bias)
@@ -97,7 +95,7 @@ def repeat(job: Settings) -> Settings:
     tuning["epochs"] = job["epochs"] - probe["epochs"]
     train(job, tuning, groups, lambda b: head(F.dropout(backbone(images(augmented, b)), DROPOUT)), labels)
 
-    test = photos(folder / ("test" if (folder / "test").is_dir() else "val"), *centre)
+    test = photos(folder / ("test" if (folder / "test").is_dir() else "val"), whole)
     logits, labels = head(features(backbone, test)), torch.tensor(test.targets)
     accuracy = (logits.argmax(1) == labels).double().mean()
     return {"test_accuracy": accuracy.item(), "test_loss": F.cross_entropy(logits, labels).item()}
