@@ -203,6 +203,9 @@ func (f *draft) headThen(tuning Stage, d Data, head, first, rate float64, headOn
 		probe.LRFactor = twoDigits(first / float64(f.Optimizer.LR))
 		stages = []Stage{probe, tuning}
 	}
+	if f.Schedule.Type == ScheduleCurve && f.Gives("optimizer.lr") { // they give each step its rate, which stages would restart
+		stages = nil
+	}
 	choose(f, OriginWeights, "stages", &f.Stages, stages)
 }
 

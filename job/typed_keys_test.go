@@ -280,3 +280,14 @@ func TestKeysInQuotesCountAsTyped(t *testing.T) {
 		t.Errorf("the model is %s, and the momentum has the origin %s: %v", f.Model, f.Origin("optimizer.momentum"), err)
 	}
 }
+
+// A translated script has weights, a rate and a curve, and is checked before its module is known.
+func TestACurveOfRatesLeavesNoRoomForDefaultStages(t *testing.T) {
+	f, err := ParseOverrides("model.weights=module", "optimizer.lr=0.1", "schedule={type: curve, curve: [[2, 1], [1, 0.1]]}")
+	if err == nil {
+		f, _, err = Resolve(f, Facts{Data: &pets})
+	}
+	if err != nil || f.Stages != nil {
+		t.Errorf("the stages are %v: %v", f.Stages, err)
+	}
+}
