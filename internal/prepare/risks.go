@@ -21,7 +21,11 @@ func (p *preparation) validateRisks(ctx context.Context) error {
 	}
 	usual := p.resolution
 	usual.SetData(p.Set.Manifest)
-	if usual.Resolve() != nil || usual.File.Risks() == 0 || p.isCostlyToRead() { // a later stage reports the error
+	if usual.Resolve() != nil || usual.File.Risks() == 0 { // a later stage reports the error
+		return nil
+	}
+	if p.isCostlyToRead() {
+		p.resolution.Facts.Harmful = auto.HarmfulWithoutTrials(usual.File)
 		return nil
 	}
 	defer p.endProgress()

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/test/testenv"
+	"convoy/job"
 )
 
 // result is what both releases print of a run or a job.
@@ -256,7 +257,8 @@ func takeOver(t *testing.T, old *release, jobFile string) {
 	c.stop(t)
 }
 
-// TestJobFiles resolves each release's example job files, and compares the recipes with the release's.
+// TestJobFiles resolves each release's example job files, and compares the recipes with the release's. The files
+// are hand-written, so they get the changelog's upgrade step.
 func TestJobFiles(t *testing.T) {
 	resolved := map[string]string{} // recipes by file name and content; most files are in several releases
 	each(t, func(t *testing.T, old *release) { testJobFiles(t, old, resolved) })
@@ -274,7 +276,7 @@ func testJobFiles(t *testing.T, old *release, resolved map[string]string) {
 	for i, file := range files {
 		key := filepath.Base(file) + string(read(t, file))
 		if resolved[key] == "" {
-			resolved[key] = recipeOf(t, testenv.BuildPrograms(t), file)
+			resolved[key] = recipeOf(t, testenv.BuildPrograms(t), file, upgradeFlags(t, file)...)
 		}
 		if now := resolved[key]; now != before[i] || now == "" {
 			t.Errorf("%s: recipe %s was %s", filepath.Base(file), now, before[i])
@@ -282,9 +284,38 @@ func testJobFiles(t *testing.T, old *release, resolved map[string]string) {
 	}
 }
 
+// upgradeFlags returns the flags that the changelog gives for a named model from scratch with its own learning rate,
+// without those for keys that the file sets.
+func upgradeFlags(t *testing.T, file string) (flags []string) {
+	f, err := job.Parse(read(t, file), file)
+	must(t, err)
+	if !f.Gives("optimizer.lr") || f.Model == job.Listed || f.Pretrained {
+		return nil
+	}
+	var documented []string
+	for _, step := range [][2]string{
+		{"batch", "--batch 256"},
+		{"micro_batches", "--micro-batches 8"},
+		{"optimizer.momentum", "--momentum 0"},
+		{"optimizer.clip_norm", "--clip-norm 0"},
+		{"schedule.type", "--schedule constant"},
+		{"input.normalize", "--normalize auto"},
+		{"model.init", "--set model.init=auto"},
+	} {
+		documented = append(documented, step[1])
+		if !f.Gives(step[0]) {
+			flags = append(flags, strings.Fields(step[1])...)
+		}
+	}
+	if all := strings.Join(documented, " "); !strings.Contains(string(read(t, "..", "..", "CHANGELOG.md")), all) {
+		t.Errorf("the changelog does not give the flags %s", all)
+	}
+	return flags
+}
+
 // recipeOf returns the hash of an example's recipe. The built-in set stands in for those that are not here.
-func recipeOf(t *testing.T, bin, file string) string {
-	args := []string{"job", "submit", file, "--dry-run", "-o", "json", "--set", "data=digits"}
+func recipeOf(t *testing.T, bin, file string, flags ...string) string {
+	args := append([]string{"job", "submit", file, "--dry-run", "-o", "json", "--set", "data=digits"}, flags...)
 	switch name := filepath.Base(file); {
 	case strings.HasPrefix(name, "cifar"):
 		args = append(args, "--set", "input.resize=224") // for larger images

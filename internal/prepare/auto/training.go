@@ -40,6 +40,10 @@ type Validation struct {
 	Trials  []*api.TrainingTrial // nil if there were none
 }
 
+// HarmfulWithoutTrials returns the Risks that the resolved job f must do without if its data set allows no trials.
+// Random crops can hide a flaw, and gain too little to be taken on trust.
+func HarmfulWithoutTrials(f job.File) jobfacts.Risks { return f.Risks() & jobfacts.RandomCrops }
+
 // Validate finds out which of the Risks of the resolved job f harm its data set. prepare must give a trial the
 // job's own weights.
 func (c *Chooser) Validate(ctx context.Context, f job.File, set *core.Set, prepare Prepare) (Validation, error) {
@@ -48,13 +52,13 @@ func (c *Chooser) Validate(ctx context.Context, f job.File, set *core.Set, prepa
 		return Validation{}, err
 	}
 	risks, m := f.Risks(), metricFor(f, set.Manifest)
+	if s.set == nil {
+		return Validation{Harmful: HarmfulWithoutTrials(f)}, nil
+	}
 	var harmful jobfacts.Risks
 	// A random crop is nearly square, so it would show the network only the middle of a long photo.
-	if cutsLongPhotos := f.Input.Fit != job.FitCrop && coding.CropLossOf(s.aspectRatios, 1) != (coding.CropLoss{}); cutsLongPhotos || s.set == nil {
+	if f.Input.Fit != job.FitCrop && coding.CropLossOf(s.aspectRatios, 1) != (coding.CropLoss{}) {
 		harmful = risks & jobfacts.RandomCrops
-	}
-	if s.set == nil {
-		return Validation{Harmful: harmful}, nil
 	}
 	if s.ofImages > maxShareForTuning*s.set.Train.Len() {
 		risks &^= jobfacts.Tuning

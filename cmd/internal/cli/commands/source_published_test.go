@@ -124,7 +124,8 @@ func TestPretrainedFromHuggingFace(t *testing.T) {
 	if want := fmt.Sprintf("weights %s: licence %s", m.Pretrained.Repository, m.Pretrained.Licence); !strings.Contains(shown, want) {
 		t.Errorf("no %q in\n%s", want, shown)
 	}
-	wantAll(t, 0, "job submit set --model resnet18 --dry-run", "input.crop_pct=0.95", "40 of 41 layers")
+	wantAll(t, 0, "job submit set --model resnet18 --dry-run", "input.filter=bicubic", "fit: squash", "40 of 41 layers")
+	wantAll(t, 0, "job submit set --model resnet18 --fit crop --dry-run", "input.crop_pct=0.95")
 	if named, shown := trained(t, strings.Fields(train+"--weights timm/resnet18.a1_in1k")...); named.Digest != pinned.Digest || !strings.Contains(shown, m.Pretrained.Licence) {
 		t.Errorf("digest %s by name, %s with --pretrained\n%s", named.Digest, pinned.Digest, shown)
 	}
