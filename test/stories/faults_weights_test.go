@@ -59,7 +59,9 @@ func TestALateFollowerFetchesWeights(t *testing.T) {
 	one, set := clustertest.Start(t, clustertest.Config{Workers: 1}), clustertest.Small()
 	path := filepath.Join(t.TempDir(), "model.safetensors")
 	one.Must(os.WriteFile(path, one.Model(one.WaitDone(one.Submit(settings+"model: lenet-relu\nepochs: 1\n", set)).Job), 0o600), "write the model")
-	parsed, err := jobs.Parse(fmt.Appendf(nil, settings+"model: {name: lenet-relu, weights: %q}\nepochs: 1000\n", path), "job.yaml")
+	// The job writes no checkpoint, because the follower would start from that and not need the weights.
+	const long = "epochs: 1000\ncheckpoint: {every: 100000}\n"
+	parsed, err := jobs.Parse(fmt.Appendf(nil, settings+long+"model: {name: lenet-relu, weights: %q}\n", path), "job.yaml")
 	one.Must(err, "read the job")
 	loaded, err := weights.Load(parsed, set, nil)
 	one.Must(err, "load the weights")
