@@ -61,6 +61,9 @@ func (h *Hub) Open(ctx context.Context, name string) (*Model, error) {
 			err = nil
 		}
 	}
+	if refusal, is := errors.AsType[*download.Failure](err); is && m.isPinned() && !errors.Is(err, failure.ErrUnreachable) {
+		err = r.unreachable(refusal.Host, refusal) // these weights are public, and the user has not typed their name
+	}
 	if err != nil {
 		return nil, r.explain(err)
 	}

@@ -324,6 +324,21 @@ func TestPinnedDigestDecides(t *testing.T) {
 	mustGet(t, h, pin.Address())
 }
 
+// TestPinnedWeightsAreNeverMistyped: a mirror that lacks or refuses them is an outage.
+func TestPinnedWeightsAreNeverMistyped(t *testing.T) {
+	pin := zoo.Pin{Repository: name, Commit: hubtest.Commit, SHA256: tag}
+	defer func(all []zoo.Model) { zoo.All = all }(zoo.All)
+	zoo.All = []zoo.Model{{Pretrained: pin}}
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
+		s, h := start(t), hubOf(t)
+		s.Meddle = func(w http.ResponseWriter, _ *http.Request) bool { w.WriteHeader(status); return true }
+		_, err := get(t, h, pin.Address())
+		if says(t, err, "HF_ENDPOINT"); !errors.Is(err, failure.ErrUnreachable) || !strings.Contains(err.Error(), fmt.Sprint(status)) {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
 func TestIsName(t *testing.T) {
 	for _, name := range []string{"timm/resnet18.a1_in1k", "a/b@v1.0", "a/b@refs/pr/7", "a/b.pt@main"} {
 		if !IsName(name) {

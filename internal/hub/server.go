@@ -147,6 +147,8 @@ type absence struct {
 
 func (absence) Is(target error) bool { return target == errAbsent }
 
+func (a absence) Unwrap() error { return a.error }
+
 const (
 	maxRedirects = 10
 	// morePatience multiplies Hub.Patience in retries. A mirror may fetch a file before it answers.
