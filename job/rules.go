@@ -19,7 +19,7 @@ var rules = []rule{
 	// The model auto becomes an ordinary one: rules_auto.go.
 	{name: "model_of_weights", reason: "the job's own weights decide its network", applies: hasAutoAndWeights, choose: (*draft).leaveModelToWeights},
 	{name: "model_from_scratch", reason: "without pretrained weights, auto has only the fast network", applies: hasAutoWithoutWeights, choose: (*draft).leaveModelToEffort},
-	{name: "chosen_model", reason: "this network has won the comparison on the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice},
+	{name: "chosen_model", reason: "the model auto has chosen this network for the training images", applies: asksForChoice, needs: jobfacts.NeedChoice, choose: (*draft).takeChoice},
 
 	// Defaults that need no facts: rules_general.go.
 	{name: "example_job", reason: "a job without a job file trains a small network on the built-in digits", applies: hasNoFile, choose: (*draft).chooseExample},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	"convoy/internal/jobfacts"
 	"convoy/internal/target"
 	"convoy/internal/zoo"
 	"convoy/nn"
@@ -48,8 +49,6 @@ const (
 	// Augmentation pays once an example is seen this often: shifts, and then larger ones with cutout.
 	shiftEpochs, cutoutEpochs = 8, 40
 	usualSmoothing            = 0.1
-	// fastName is the default name of a job whose network the effort has chosen.
-	fastName = "fast"
 )
 
 // level returns the zero level for a job without an effort, or with one that Check rejects.
@@ -102,7 +101,7 @@ func (f *draft) chooseNetwork() {
 	network.Widths[2] = max(network.Widths[2], min(32*ceilDiv(2*d.Classes, 32), 512))
 	height, width := f.Input.Size(d)
 	f.claim(OriginEffort, "model.name", "model.layers")
-	choose(f, OriginEffort, "name", &f.Name, fastName)
+	choose(f, OriginEffort, "name", &f.Name, jobfacts.FastNetwork)
 	f.Model, f.Layers = Listed, List(network.Layers(nn.Shape{H: max(1, height), W: max(1, width)}, max(1, d.Classes)))
 	choose(f, OriginEffort, "model.init", &f.Init, InitIdentity)
 }

@@ -68,6 +68,10 @@ func (m *MirroredClasses) Found() bool { return m != nil && m.Pair != nil }
 // AutoModel is the value of model.name with which the network is chosen from the training images.
 const AutoModel = "auto"
 
+// FastNetwork is the name of the network that an effort builds, and the default name of its job. It is no value of
+// model.name, because its layers depend on the effort and the images.
+const FastNetwork = "fast"
+
 // Choice is the network that a job with the AutoModel gets.
 type Choice struct {
 	// Model is a built-in model with pinned weights, or "" for the network that an effort trains from scratch.

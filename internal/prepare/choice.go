@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"convoy/data"
 	"convoy/internal/evaluate/crossval"
@@ -69,17 +68,10 @@ func (p *preparation) readForChoice(ctx context.Context) error {
 // offerNoDownload adds a remedy to the error of a job with the model auto or with default weights, if that is about
 // weights which could not be downloaded. It returns other errors, and nil, as they are.
 func offerNoDownload(typed job.File, err error) error {
-	needed := auto.Weights()
-	switch {
-	case !errors.Is(err, failure.ErrUnreachable):
-		return err
-	case typed.HasDefaultWeights():
-		needed = []string{typed.Weights.From}
-	case typed.Model != jobfacts.AutoModel:
+	if !errors.Is(err, failure.ErrUnreachable) || !typed.HasDefaultWeights() && typed.Model != jobfacts.AutoModel {
 		return err
 	}
-	return fmt.Errorf("model %s needs pretrained weights: %s. To train from scratch without a download, add `--pretrained=false`. The cause: %w",
-		typed.Model, strings.Join(needed, " and "), err)
+	return fmt.Errorf("model %s needs pretrained weights, unless you add `--pretrained=false` to train from scratch: %w", typed.Model, err)
 }
 
 // newChooser returns the chooser for the jobs of one call.

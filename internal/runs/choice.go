@@ -118,7 +118,8 @@ func (c *ModelChoiceJSON) Winner() string {
 	return fmt.Sprintf("%s at %s pixels", k.title(), k.input())
 }
 
-// Sentences say why the winner was chosen, why other candidates could not be, and whether the input may be too small.
+// Sentences say why the winner was chosen, why other candidates could not be, whether the input may be too small, and
+// why the chosen training need not have the highest score.
 func (c *ModelChoiceJSON) Sentences() []string {
 	all := []string{fmt.Sprintf("The network is %s, because %s.", c.Winner(), printable.Text(c.Reason))}
 	for _, k := range c.Candidates {
@@ -128,6 +129,9 @@ func (c *ModelChoiceJSON) Sentences() []string {
 	}
 	if c.InputMayBeTooSmall {
 		all = append(all, "It has learned little, and its input may be too small for the details that matter: try a larger --resize.")
+	}
+	if len(c.Trainings) > 1 {
+		all = append(all, "The training keeps each default unless the trial without it is better by more than chance.")
 	}
 	return all
 }

@@ -46,8 +46,6 @@ func Weights() []string {
 }
 
 const (
-	// scratchName is the name of the candidate that trains from scratch, and the default name of its job.
-	scratchName = "fast"
 	// enlargedImages sets the budget for enlarging small images: a backbone may spend the multiply-adds that this
 	// many training images take at its level's size. At effort 1, that is two to three minutes of one core.
 	enlargedImages = 4000
@@ -90,7 +88,7 @@ func candidatesFor(typed job.File) (all []*candidate) {
 
 func needsWeights(typed job.File) bool { return typed.Pretrained || len(typed.Weights.Freeze) > 0 }
 
-func (k *candidate) name() string { return cmp.Or(k.Model, scratchName) }
+func (k *candidate) name() string { return cmp.Or(k.Model, jobfacts.FastNetwork) }
 
 // describe names a candidate with its input, because a backbone may have been tried with two.
 func (k *candidate) describe() string {

@@ -98,6 +98,9 @@ func LookupModel(f job.File) (models.Model, error) {
 	if f.Model == jobfacts.AutoModel {
 		return models.Model{}, f.Errorf("model.name", "model auto is chosen only when a job is trained or submitted: name a network, such as the one that `coordinator train FOLDER --dry-run` shows")
 	}
+	if f.Model == jobfacts.FastNetwork {
+		return models.Model{}, f.Errorf("model.name", "the network fast is built for an effort: leave out the model, and add `--effort 1 --pretrained=false`")
+	}
 	m, err := models.Of(f.Recipe(job.Data{}))
 	if base, _, _ := strings.Cut(f.Model, "/"); err != nil && f.Model != job.Listed && !slices.Contains(models.Names(), base) {
 		err = fmt.Errorf("%w; the model %s chooses one for your images", err, jobfacts.AutoModel)

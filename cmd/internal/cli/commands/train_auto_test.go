@@ -19,6 +19,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/inputs"
+	"convoy/internal/data/core"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
@@ -297,6 +298,26 @@ func TestAutoDoesNotCompareOnTinySets(t *testing.T) {
 	c := dryRunOf(t, "tints").ModelChoice
 	if rowsOf(c) != "dinov2-small:untried mobilenet-v3-large:untried fast:out" || !c.Candidates[0].Chosen || !strings.Contains(c.Reason, "too few") {
 		t.Errorf("%s, %s", rowsOf(c), c.Sentences())
+	}
+	wantAll(t, 2, "train tints --model fast", "--effort 1 --pretrained=false")
+}
+
+// A large set in a cluster is not downloaded for trials, so its job does without the crops that they would validate.
+func TestUntriedRandomCropsAreDropped(t *testing.T) {
+	withTinyBackbones(t)
+	amongTints(t, 32)
+	f, err := job.ParseOverrides("data=tints", "model=mobilenet-v3-large", "model.pretrained=true", "input.resize=28", "effort=1")
+	must(t, err)
+	local := f
+	held, err := prepare.Opener{}.Data(t.Context(), &local)
+	must(t, err)
+	tried, err := prepare.Opener{}.ForVisitor(t.Context(), f, held)
+	must(t, err)
+	held.Manifest.Shards[0].Bytes += core.MaxComparedDownload
+	untried, err := prepare.Opener{}.ForVisitor(t.Context(), f, held)
+	must(t, err)
+	if tried.File.Augment.ResizedCrop == 0 || untried.File.Augment.ResizedCrop != 0 {
+		t.Errorf("augment.resized_crop is %v after trials, and %v without", tried.File.Augment.ResizedCrop, untried.File.Augment.ResizedCrop)
 	}
 }
 
