@@ -92,8 +92,14 @@ func (c *Chooser) Choose(ctx context.Context, typed job.File, read Read, prepare
 		return jobfacts.Choice{}, nil, err
 	}
 	p.metric = metricFor(typed, images.set.Manifest)
+	readSide := p.all[0].Side
 	for _, k := range p.all {
 		k.fitBudget(typed, images.sample)
+	}
+	if p.all[0].Side != readSide { // otherwise its job would not find the features of its trial
+		if images, err = p.readFor(ctx, p.all[0]); err != nil {
+			return jobfacts.Choice{}, nil, err
+		}
 	}
 	if err := p.enter(p.all, images); len(p.entrants()) == 0 { // fitBudget leaves at least one, so that has an error
 		return jobfacts.Choice{}, nil, failure.Usage(err)

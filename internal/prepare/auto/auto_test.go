@@ -21,15 +21,16 @@ func TestBudget(t *testing.T) {
 		overrides    string
 		want         string // the side of each candidate, or out
 	}{
-		{300, 32, "", "126 128 0"},
-		{99, 500, "", "126 128 out"},
-		{4000, 28, "", "126 128 0"},
-		{12_000, 43, "", "70 64 0"},
+		{300, 32, "", "112 128 0"},
+		{300, 120, "", "126 128 0"},
+		{99, 500, "", "140 128 out"},
+		{4000, 28, "", "112 128 0"},
+		{12_000, 43, "", "56 64 0"},
 		{27_000, 64, "", "70 64 0"},
 		{50_000, 32, "", "out out 0"},
 		{50_000, 32, "model.pretrained=true", "56 64"},
-		{50_000, 32, "input.resize=224", "126 128 0"}, // the typed size takes the place of these
-		{1_000_000, 128, "", "126 128 0"},
+		{50_000, 32, "input.resize=224", "140 128 0"}, // the typed size takes the place of these
+		{1_000_000, 128, "", "140 128 0"},
 		{500, 500, "effort=2", "224 160 0"},
 		{300, 32, "teacher=big", "128 0"},
 	} {

@@ -27,14 +27,18 @@ type backbone struct {
 	slow bool
 }
 
-// A level is the input size of a backbone, and the effort of its recipe, as in jobfacts.Choice. largerSide is the
-// size that is tried if the backbone learns little.
-type level struct{ side, largerSide, effort int }
+// A level is the input size of a backbone, and the effort of its recipe, as in jobfacts.Choice.
+type level struct {
+	enlargedSide int // the limit for enlarging small images, which adds cost but no detail
+	side         int
+	largerSide   int // is tried if the backbone learns little
+	effort       int
+}
 
 // backbones are in the order of preference for a set that is too small to compare them.
 var backbones = []backbone{
-	{model: "dinov2-small", levels: [...]level{{126, 224, 0}, {224, 448, 0}, {224, 448, 1}, {224, 448, 2}}, sideStep: 14, minSide: 56, slow: true},
-	{model: "mobilenet-v3-large", levels: [...]level{{128, 224, 0}, {160, 320, 1}, {192, 384, 2}, {224, 448, 3}}, sideStep: 32, minSide: 64},
+	{model: "dinov2-small", levels: [...]level{{112, 140, 224, 0}, {224, 224, 448, 0}, {224, 224, 448, 1}, {224, 224, 448, 2}}, sideStep: 14, minSide: 56, slow: true},
+	{model: "mobilenet-v3-large", levels: [...]level{{128, 128, 224, 0}, {160, 160, 320, 1}, {192, 192, 384, 2}, {224, 224, 448, 3}}, sideStep: 32, minSide: 64},
 }
 
 // Weights returns the addresses of the weights that a choice may download.
@@ -47,7 +51,7 @@ func Weights() []string {
 
 const (
 	// enlargedImages sets the budget for enlarging small images: a backbone may spend the multiply-adds that this
-	// many training images take at its level's size. At effort 1, that is two to three minutes of one core.
+	// many training images take at its level's enlargedSide. At effort 1, that is two to three minutes of one core.
 	enlargedImages = 4000
 	// minScratchImages is the smallest set on which a network from scratch is tried.
 	minScratchImages = 100
@@ -95,8 +99,8 @@ func (k *candidate) describe() string {
 	return fmt.Sprintf("%s at %d×%d pixels", k.name(), k.height, k.width)
 }
 
-// fitBudget reduces a backbone's input if enlarging the images of a large set would cost too much, and excludes
-// a candidate that does not suit the set's size. It never reduces the input below the images' own size.
+// fitBudget reduces a backbone's input if enlarging the images would cost too much, and excludes a candidate that
+// does not suit the set's size. It never reduces the input below the images' own size.
 func (k *candidate) fitBudget(typed job.File, s *sample) {
 	b := k.backbone
 	if b == nil {
@@ -108,7 +112,8 @@ func (k *candidate) fitBudget(typed job.File, s *sample) {
 	if typed.Gives("input.resize") {
 		return
 	}
-	affordable := int(float64(k.Side) * math.Sqrt(enlargedImages/float64(s.ofImages)))
+	enlarged := b.levels[effortOf(typed)-1].enlargedSide
+	affordable := min(enlarged, int(float64(enlarged)*math.Sqrt(enlargedImages/float64(s.ofImages))))
 	if max(affordable, s.side) < b.minSide && !needsWeights(typed) {
 		k.excluded = fmt.Sprintf("enlarging %d images of %d pixels for it would take too long", s.ofImages, s.side)
 		return

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"image"
+	"image/jpeg"
+	"image/png"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -215,19 +217,28 @@ func TestAutoOffersEachTrialToTheDevice(t *testing.T) {
 	}
 }
 
+// The images are small JPEG photos, because a set stores those for the size of the input, which the budget reduces.
 func TestAutoLeavesItsFeaturesToTheJob(t *testing.T) {
 	skip.Long(t)
 	withTinyBackbones(t)
-	amongTints(t, 32)
+	set := markedImages(t, "photos", 32, 64, 64, func(int, int) int { return 120 })
+	for i := 0; i < len(set); i += 2 {
+		img, err := png.Decode(strings.NewReader(set[i+1]))
+		must(t, err)
+		var photo strings.Builder
+		must(t, jpeg.Encode(&photo, img, nil))
+		set[i], set[i+1] = strings.Replace(set[i], ".png", ".jpg", 1), photo.String()
+	}
+	amongFiles(t, set...)
 	cache := t.TempDir()
 	t.Setenv(cli.UserCacheVariable, cache)
-	command(t, strings.Fields("train tints --dry-run")...)
+	command(t, strings.Fields("train photos --dry-run")...)
 	files := func() []string {
 		found, _ := filepath.Glob(filepath.Join(cache, "features", "*", "*"))
 		return found
 	}
 	probes := len(files())
-	command(t, strings.Fields("train --data tints --model dinov2-small --pretrained --resize 126 --epochs 1")...)
+	command(t, strings.Fields("train photos --model dinov2-small --resize 112 --epochs 1")...)
 	if probes != 2 || len(files()) != 3 {
 		t.Errorf("%d files after the probes, and %d after the job: want 2, and one more for the test images", probes, len(files()))
 	}
@@ -365,7 +376,7 @@ func TestAutoOnAClusterAndInTheForm(t *testing.T) {
 		t.Errorf("the cluster has the digest %s after %v, and this machine %s after %v", remote.Digest, remote.ModelChoice, local.Digest, local.ModelChoice)
 	}
 
-	f, err := job.ParseOverrides("data=tints", "input.resize=126", "input.fit=crop")
+	f, err := job.ParseOverrides("data=tints", "input.resize=112", "input.fit=crop")
 	if err != nil {
 		t.Fatal(err)
 	}

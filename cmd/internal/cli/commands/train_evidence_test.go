@@ -76,9 +76,9 @@ func TestAutoTriesLargerInputsIfItLearnsLittle(t *testing.T) {
 	withTinyBackbones(t)
 	bright := func(int, int) int { return 120 }
 	amongFiles(t, slices.Concat(markedImages(t, "hard", 40, 300, 300, unmarked), markedImages(t, "small", 40, 120, 120, unmarked),
-		markedImages(t, "easy", 40, 300, 300, bright), markedImages(t, "few", 6, 160, 160, bright))...)
+		markedImages(t, "easy", 40, 300, 300, bright), markedImages(t, "few", 6, 180, 180, bright))...)
 	for flags, want := range map[string]string{
-		"hard": "126 128 0 224 224, too small", "hard --resize 56": "56 56 0, too small", "small": "126 128 0", "easy": "126 128 0", "few": "168 160 0",
+		"hard": "140 128 0 224 224, too small", "hard --resize 56": "56 56 0, too small", "small": "126 128 0", "easy": "140 128 0", "few": "182 192 0",
 	} {
 		c := dryRunOf(t, flags).ModelChoice
 		got := strings.Trim(fmt.Sprint(lists.Map(c.Candidates, func(k runs.CandidateJSON) int { return k.Height })), "[]")
