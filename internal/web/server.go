@@ -108,6 +108,7 @@ func ReadOnly(reader runs.Reader) *Page {
 	p.mux.HandleFunc("GET /example", p.enlarge)
 	p.mux.HandleFunc("POST /photo", p.classifyPhoto)
 	p.mux.HandleFunc("POST /correct", p.correct)
+	p.serveFiles()
 	return p
 }
 
