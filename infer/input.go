@@ -10,6 +10,7 @@ import (
 
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/preprocess"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/job"
@@ -205,5 +206,5 @@ func readRegular(path string, info os.FileInfo) ([]byte, error) {
 			return nil, failure.Mark(err, ErrTooLarge)
 		}
 	}
-	return os.ReadFile(path)
+	return bounded.ReadFile(path, MaxFileBytes)
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -45,10 +46,10 @@ func read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return nil, fmt.Errorf("%s is not a file of at most %d MiB", path, maxFile>>20)
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, maxFile)
 	return bytes.TrimPrefix(text, []byte("\ufeff")), err
 }
 

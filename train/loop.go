@@ -174,7 +174,7 @@ func (r *run) asStopped(s *api.JobStatus) error {
 // stoppedByLoop reports whether the run in dir has a model only because its loop has ended early. The job
 // file then has a stop_after that the model's recipe lacks.
 func stoppedByLoop(dir string) bool {
-	source, errFile := os.ReadFile(filepath.Join(dir, rundir.JobFile))
+	source, errFile := job.ReadSource(filepath.Join(dir, rundir.JobFile))
 	about, errModel := checkpoint.About(filepath.Join(dir, rundir.Model))
 	if errFile != nil || errModel != nil {
 		return false

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/data/core"
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 )
@@ -247,7 +248,7 @@ func (s *crossValidationService) evaluateAndCommit(ctx context.Context, e *heldO
 // file.
 func (s *crossValidationService) loadOrComputePredictions(ctx context.Context, e *heldOutPredictionTask, stored *api.CrossValidation) ([]byte, error) {
 	path := s.predictionsPath(e.jobID)
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, bounded.Large())
 	if err == nil {
 		if _, damaged := crossval.ParseHeldOut(content); damaged == nil {
 			return content, nil

@@ -22,6 +22,7 @@ import (
 	"convoy/internal/cluster/rpc"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/formats/rundir/folderlock"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/keys"
 	"convoy/ps"
@@ -142,7 +143,7 @@ func (c Config) loadRestoredState() ([]byte, error) {
 	if rundir.Exists(filepath.Join(c.Dir, rundir.Restoring)) {
 		return nil, fmt.Errorf("the restore into %s did not finish: run `coordinator cluster restore` again", c.Dir)
 	}
-	state, err := os.ReadFile(filepath.Join(c.Dir, rundir.Restored))
+	state, err := bounded.ReadFile(filepath.Join(c.Dir, rundir.Restored), bounded.Large())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil

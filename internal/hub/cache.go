@@ -9,6 +9,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -41,7 +42,7 @@ func (c cache) absent(commit, file string) string {
 func (c cache) commitOf(revision string) string {
 	commit := revision
 	if !commitPattern.MatchString(revision) {
-		text, _ := os.ReadFile(c.ref(revision)) // then there is no commit
+		text, _ := bounded.ReadFile(c.ref(revision), bounded.Small) // then there is no commit
 		commit = strings.TrimSpace(string(text))
 	}
 	if _, err := os.Stat(c.snapshot(commit, "")); err != nil || !commitPattern.MatchString(commit) {

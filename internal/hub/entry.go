@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/download"
 )
 
@@ -59,7 +60,7 @@ func (e entry) describes(name, path string) bool {
 	case err != nil, e.bytes > 0 && info.Size() != e.bytes:
 		return false
 	case strings.HasSuffix(name, ".json"):
-		text, err := os.ReadFile(path)
+		text, err := bounded.ReadFile(path, maxSmall)
 		return err == nil && json.Valid(bytes.TrimPrefix(text, []byte("\ufeff")))
 	}
 	return name == cardFile && e.bytes > 0 || !download.IsWebPage(path) // Markdown may begin with a tag

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/download"
 	"convoy/internal/system/failure"
 )
@@ -70,7 +71,7 @@ func FromEnvironment(expand func(string) string) (h Hub, err error) {
 		return h, nil
 	}
 	if h.Token = strings.TrimSpace(cmp.Or(os.Getenv("HF_TOKEN"), os.Getenv("HUGGING_FACE_HUB_TOKEN"))); h.Token == "" {
-		saved, _ := os.ReadFile(expand(cmp.Or(os.Getenv("HF_TOKEN_PATH"), inHome("token")))) // most people have none
+		saved, _ := bounded.ReadFile(expand(cmp.Or(os.Getenv("HF_TOKEN_PATH"), inHome("token"))), bounded.Small) // most people have none
 		h.Token = strings.TrimSpace(strings.TrimPrefix(string(saved), "\ufeff"))
 	}
 	if strings.ContainsFunc(h.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {

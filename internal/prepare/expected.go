@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -18,6 +17,7 @@ import (
 	"convoy/internal/data/core"
 	"convoy/internal/formats/corrections"
 	"convoy/internal/job/outputs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/job"
@@ -37,7 +37,7 @@ type Expected struct {
 
 // ReadExpected reads a file with an item on each line.
 func ReadExpected(path string) (items []Expected, err error) {
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, bounded.Large())
 	if err != nil {
 		return nil, err
 	}

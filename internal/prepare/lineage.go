@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"convoy/internal/hub"
 	"convoy/internal/notice"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -105,13 +105,13 @@ func storedLineage(near string, blob job.Start) (l *lineage, err error) {
 		return nil, nil
 	}
 	l, path := &lineage{}, filepath.Join(dir, lineageFile(blob))
-	b, err := os.ReadFile(path)
+	b, err := bounded.ReadFile(path, bounded.Large())
 	if err != nil {
 		return nil, err
 	}
 	unpacked, err := gzip.NewReader(bytes.NewReader(b))
 	if err == nil {
-		b, err = io.ReadAll(unpacked)
+		b, err = bounded.ReadAll(unpacked, bounded.Large())
 	}
 	if err != nil || json.Unmarshal(b, l) != nil {
 		return nil, fmt.Errorf("the list of trained images %s is damaged: restore or remove it", platform.Quote(path))

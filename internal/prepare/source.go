@@ -2,7 +2,6 @@ package prepare
 
 import (
 	"context"
-	"os"
 	"slices"
 
 	"convoy/client"
@@ -79,7 +78,7 @@ func (o Opener) trouble(text string) {
 
 // ReadJobFile reads a job file from disk and applies overrides.
 func ReadJobFile(path string, overrides []string) (job.File, error) {
-	source, err := os.ReadFile(path)
+	source, err := job.ReadSource(path)
 	if err != nil {
 		return job.File{}, failure.Usagef("job file: %w: name a YAML file such as examples/lenet.yaml", err)
 	}
@@ -89,7 +88,7 @@ func ReadJobFile(path string, overrides []string) (job.File, error) {
 
 // ReadSweepFile reads a sweep's file from disk and applies overrides.
 func ReadSweepFile(path string, overrides []string) (job.Sweep, error) {
-	source, err := os.ReadFile(path)
+	source, err := job.ReadSource(path)
 	if err != nil {
 		return job.Sweep{}, failure.Usagef("sweep file: %w: name a YAML file such as examples/sweep.yaml", err)
 	}

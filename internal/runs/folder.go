@@ -318,7 +318,7 @@ func (r *folder) Data(life context.Context, fail func(error)) (*core.Set, *core.
 // jobFile returns the job file of a run, and its current tags and notes.
 func (r *folder) jobFile() (job.File, job.Metadata, error) {
 	path := filepath.Join(r.dir, rundir.JobFile)
-	source, err := os.ReadFile(path)
+	source, err := job.ReadSource(path)
 	if r.plan != nil && errors.Is(err, fs.ErrNotExist) {
 		path, source = rundir.Plan, []byte(r.plan.Trials[r.number-1].JobFile)
 	} else if err != nil {

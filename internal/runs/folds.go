@@ -3,7 +3,6 @@ package runs
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"google.golang.org/protobuf/proto"
@@ -18,6 +17,7 @@ import (
 	"convoy/internal/evaluate/crossval"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -65,7 +65,7 @@ func HeldOut(ctx context.Context, from Reader, s *api.JobStatus, progress func(d
 }
 
 func readHeldOut(path string) (*crossval.HeldOut, error) {
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, bounded.Large())
 	if err != nil {
 		return nil, failure.Usagef("%w: remove the run's %s, and resume it to write both again", err, rundir.Result)
 	}

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/notice"
 	"convoy/internal/numeric/floats"
+	"convoy/internal/system/bounded"
 )
 
 // Local is a run in a folder, which has more than a Reader gives. Its own methods return nothing for a file
@@ -64,7 +65,7 @@ func (l *Local) Scores(split string, examples, outputs int) [][]float32 {
 	if info, err := os.Stat(path); err != nil || info.Size() != 4*int64(examples)*int64(outputs) {
 		return nil
 	}
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, bounded.Large())
 	values, damage := floats.View(content)
 	if err != nil || damage != nil || !floats.Finite(values) {
 		return nil

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -10,6 +9,7 @@ import (
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/formats/rundir"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -34,7 +34,7 @@ func (r *folder) storedMeasured() *api.JobStatus {
 		return nil
 	}
 	s := &api.JobStatus{}
-	content, err := os.ReadFile(rundir.Measured(rundir.Job(r.dir, filepath.Base(r.job)))) // a trial's r.job is in its sweep's folder
+	content, err := bounded.ReadFile(rundir.Measured(rundir.Job(r.dir, filepath.Base(r.job))), bounded.Large()) // a trial's r.job is in its sweep's folder
 	if err != nil || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(content, s) != nil {
 		return nil
 	}

@@ -21,6 +21,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/migrate"
 	"convoy/internal/prepare/resolve"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/job"
 )
@@ -296,7 +297,7 @@ func (r *folder) events() (events []*api.LogLine) {
 	if r.job == "" {
 		return nil
 	}
-	content, _ := os.ReadFile(rundir.Events(r.job))
+	content, _ := bounded.ReadFile(rundir.Events(r.job), bounded.Large())
 	for line := range bytes.Lines(content) {
 		event := &api.LogLine{}
 		if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(line, event) == nil { // a crash may have cut one off

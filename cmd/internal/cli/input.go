@@ -13,16 +13,6 @@ import (
 	"convoy/internal/text/layout"
 )
 
-// ReadStart returns at most n bytes of a file, which may be a pipe or a device without an end.
-func ReadStart(path string, n int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read
-	return io.ReadAll(io.LimitReader(f, n))
-}
-
 // CanAsk reports whether a person can answer a prompt of c: stdin and stderr are terminals, and the
 // process is in the foreground. Services for continuous integration may provide a terminal without a
 // person, and set the variable CI.

@@ -21,6 +21,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/ledger"
 	"convoy/internal/data/core"
+	"convoy/internal/system/bounded"
 )
 
 // UnusableBackupError is the error for a backup file that cannot be restored. Its text says what is wrong with the
@@ -159,7 +160,7 @@ func readAndParseEntry(h *tar.Header, body io.Reader, limit int64, parse func([]
 	if h.Size > limit {
 		return fmt.Errorf("%s has %d bytes, want at most %d", h.Name, h.Size, limit)
 	}
-	b, err := io.ReadAll(body)
+	b, err := bounded.ReadAll(body, limit)
 	if err != nil {
 		return err
 	}

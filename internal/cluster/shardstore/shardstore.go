@@ -26,6 +26,7 @@ import (
 	"convoy/digest"
 	"convoy/internal/cluster/place"
 	"convoy/internal/data/core"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -98,7 +99,7 @@ func ExternalLocations(dir string) (map[digest.Sum]string, error) {
 	}
 	for _, e := range entries {
 		if sum, parseErr := digest.Parse(e.Name()); parseErr == nil {
-			name, readErr := os.ReadFile(filepath.Join(dir, locationRecordsDir, e.Name()))
+			name, readErr := bounded.ReadFile(filepath.Join(dir, locationRecordsDir, e.Name()), bounded.Small)
 			names[sum], err = string(name), cmp.Or(err, readErr)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"convoy/internal/data/reader"
 	"convoy/internal/data/tree"
 	"convoy/internal/lists"
+	"convoy/internal/system/bounded"
 )
 
 // The IDX format is described on the MNIST page (LeCun, Cortes and Burges,
@@ -297,7 +298,7 @@ func readIDXSplit(at tree.Location, set string, files []idxFile, train bool, b *
 	}
 	var numbers []byte
 	if err == nil {
-		numbers, err = io.ReadAll(content)
+		numbers, err = bounded.ReadAll(content, content.Size())
 	}
 	if err == nil && dims[0] != len(numbers) {
 		err = fmt.Errorf("%s has %d images, %s has %d labels: take both files from one set", imagesFile, dims[0], labelsFile, len(numbers))

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"convoy/internal/job/coding"
+	"convoy/internal/system/bounded"
 )
 
 // CodingOf says how the set's image files store their values. It is zero for 8-bit images, and for the
@@ -25,7 +26,7 @@ func (s sharder) writeCoding(to Destination) error {
 
 func (s *Set) readCoding(from fs.FS, dir string) error {
 	path := filepath.Join(dir, codingFile)
-	b, err := fs.ReadFile(from, path)
+	b, err := bounded.ReadFS(from, path, bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -14,6 +14,7 @@ import (
 	"convoy/internal/data/split"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/system/bounded"
 	"convoy/job"
 )
 
@@ -99,7 +100,7 @@ func (s sharder) writeGroups(to Destination) error {
 func (s *Set) readGroups(from fs.FS, dir string) error {
 	var stored []storedGrouping
 	path := filepath.Join(dir, groupsFile)
-	b, err := fs.ReadFile(from, path)
+	b, err := bounded.ReadFS(from, path, bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

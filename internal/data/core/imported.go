@@ -16,6 +16,7 @@ import (
 	"convoy/internal/data/check"
 	"convoy/internal/data/shard"
 	"convoy/internal/data/store"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -75,14 +76,11 @@ func ReadManifest(files Files, dir string) (Manifest, error) {
 
 // readBounded reads a file of at most limit bytes.
 func readBounded(files Files, path string, limit int64) ([]byte, error) {
-	info, err := files.Stat(path)
-	if err != nil {
-		return nil, err
+	content, err := bounded.ReadFS(files, path, limit)
+	if _, tooLarge := errors.AsType[*bounded.TooLargeError](err); tooLarge {
+		return nil, fmt.Errorf("%w: it is damaged, import the data set again", err)
 	}
-	if info.Size() > limit {
-		return nil, fmt.Errorf("%s has %d bytes, want at most %d: it is damaged, import the data set again", path, info.Size(), limit)
-	}
-	return fs.ReadFile(files, path)
+	return content, err
 }
 
 // Open opens the set, which must be called name, and takes over f.Files. It holds the set in memory
@@ -175,7 +173,7 @@ func (f Folder) isCheap() bool {
 
 func (f Folder) names() (fileNames, error) {
 	path := store.Dir(f.Path).Path(store.Names, f.Manifest.Digest())
-	packed, err := fs.ReadFile(f.Files, path)
+	packed, err := bounded.ReadFS(f.Files, path, bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {

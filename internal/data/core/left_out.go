@@ -13,6 +13,7 @@ import (
 	"convoy/internal/data/dataset"
 	"convoy/internal/data/split"
 	"convoy/internal/lists"
+	"convoy/internal/system/bounded"
 	"convoy/internal/text/printable"
 	"convoy/job"
 )
@@ -86,7 +87,7 @@ func (s sharder) writeLeftOut(to Destination) error {
 func (s *Set) readLeftOut(from fs.FS, dir string) error {
 	read := func(name string, into any, absurd func() bool) error {
 		path := filepath.Join(dir, name)
-		b, err := fs.ReadFile(from, path)
+		b, err := bounded.ReadFS(from, path, bounded.Large())
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err == nil && (json.Unmarshal(b, into) != nil || absurd()) {

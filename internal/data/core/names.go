@@ -12,6 +12,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/data/store"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -117,7 +118,7 @@ func (s *Store) PutPackedNames(manifest digest.Sum, packed []byte) error {
 
 // PackedNames returns a set's list of file names, or nil if the store has none.
 func (s *Store) PackedNames(manifest digest.Sum) ([]byte, error) {
-	b, err := os.ReadFile(s.dir.Path(store.Names, manifest))
+	b, err := bounded.ReadFile(s.dir.Path(store.Names, manifest), bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

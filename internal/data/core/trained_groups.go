@@ -18,6 +18,7 @@ import (
 	"convoy/internal/data/split"
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -102,7 +103,7 @@ func (s *Set) writeTrainedGroups(dir string) error {
 // A pattern then finds them in the file names of the run's set, which open returns.
 func ReadTrainedGroups(dir string, open func() (*Set, error)) (stored TrainedGroups, err error) {
 	path := filepath.Join(dir, trainedGroupsFile)
-	b, err := os.ReadFile(path)
+	b, err := bounded.ReadFile(path, bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		set, err := open()
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/system/bounded"
 	"convoy/internal/text/printable"
 )
 
@@ -67,7 +68,7 @@ func (stored storedChoice) choice() reading.Choice {
 // readWarnings gives an imported set the warnings of its import, if there were any.
 func (s *Set) readWarnings(from fs.FS, dir string) error {
 	path := filepath.Join(dir, warningsFile)
-	b, err := fs.ReadFile(from, path)
+	b, err := bounded.ReadFS(from, path, bounded.Large())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -16,6 +16,7 @@ import (
 	"convoy/internal/data/imagefile"
 	"convoy/internal/data/tree"
 	"convoy/internal/notice"
+	"convoy/internal/system/bounded"
 	"convoy/job"
 )
 
@@ -96,7 +97,7 @@ func (x *outside) try(t *trial, h external.Header, file io.Reader) {
 	if _, known := x.recall(readable); known {
 		return
 	}
-	content, err := io.ReadAll(file)
+	content, err := bounded.ReadAll(file, MaxImageFile)
 	if err != nil {
 		return // decoding reports it
 	}

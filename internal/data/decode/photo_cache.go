@@ -17,6 +17,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/digest"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/platform"
 )
@@ -104,7 +105,7 @@ func macIn(dir string) (cipher.AEAD, error) {
 			return nil, err
 		}
 	}
-	secret, err := os.ReadFile(path)
+	secret, err := bounded.ReadFile(path, secretBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -135,10 +136,10 @@ func entryChecksum(key digest.Sum, content []byte) []byte {
 // Get returns what Put has stored, or nil.
 func (c *photoCache) Get(key digest.Sum) []byte {
 	path := c.path(key)
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > c.limit/cacheFolders {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := bounded.ReadFile(path, c.limit/cacheFolders)
 	end := len(b) - checksumBytes
 	if err != nil || end < 0 || !bytes.Equal(b[end:], entryChecksum(key, b[:end])) {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/job/reading"
 	"convoy/internal/lists"
 	"convoy/internal/notice"
+	"convoy/internal/system/bounded"
 	"convoy/job"
 )
 
@@ -144,8 +145,5 @@ func walkExamples(ctx context.Context, path string, v reader.Visit) error {
 }
 
 func readImage(files fs.FS, name string) ([]byte, error) {
-	if info, err := fs.Stat(files, name); err == nil && info.Size() > decode.MaxImageFile {
-		return nil, fmt.Errorf("%s has %d bytes: an image has at most %d", name, info.Size(), decode.MaxImageFile)
-	}
-	return fs.ReadFile(files, name)
+	return bounded.ReadFS(files, name, decode.MaxImageFile)
 }

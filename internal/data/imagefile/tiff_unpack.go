@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/image/ccitt"
 	"golang.org/x/image/tiff/lzw"
+
+	"convoy/internal/system/bounded"
 )
 
 // These are the compression methods of a TIFF's blocks (tagCompression).
@@ -200,7 +202,7 @@ func UnpackBits(stored []byte, size int) ([]byte, error) {
 // jpegBlock decodes a block that is a JPEG file. Its tables may be in the
 // directory.
 func (t *tiffFile) jpegBlock(in io.Reader, at image.Rectangle, samples int) (rowSource, error) {
-	stored, errRead := io.ReadAll(in)
+	stored, errRead := bounded.ReadAll(in, bounded.Large())
 	tables, _, err := t.raw(tagJPEGTables)
 	if errRead != nil || err != nil || len(stored) < 4 {
 		return nil, errors.Join(errRead, err, io.ErrUnexpectedEOF)

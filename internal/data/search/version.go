@@ -11,6 +11,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/data/decode"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/objects"
 )
 
@@ -89,9 +90,9 @@ func versionOfPixels(m image.Image) Version {
 
 // HasContent reports whether m is a file on the disk whose content has this digest.Bytes.
 func (m Image) HasContent(sum uint64) bool {
-	if info, err := os.Stat(m.Path); err != nil || !info.Mode().IsRegular() || info.Size() > decode.MaxImageFile {
+	if info, err := os.Stat(m.Path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	content, err := os.ReadFile(m.Path)
+	content, err := bounded.ReadFile(m.Path, decode.MaxImageFile)
 	return err == nil && digest.Bytes(content) == sum
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"convoy/digest"
+	"convoy/internal/system/bounded"
 )
 
 // index reads the index of a shard. The error wraps ErrMissing if that is missing or damaged.
@@ -19,7 +20,7 @@ func (d Dir) index(sha digest.Sum) (PackIndex, error) {
 	}
 	var b []byte
 	if err == nil && info.Size() <= MaxPackIndexBytes {
-		b, err = os.ReadFile(path)
+		b, err = bounded.ReadFile(path, MaxPackIndexBytes)
 	}
 	x, ok := ParsePackIndex(b)
 	if err == nil && !ok {

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"os"
 	"strings"
+
+	"convoy/internal/system/bounded"
 )
 
 // This file explains the failures that a proxy or a certificate causes, for every HTTP request that Convoy
@@ -106,7 +108,7 @@ func CertificateRemedy(err error, variable string) string {
 		return "check this machine's clock, or ask the server's administrator to renew the certificate"
 	}
 	file := os.Getenv(variable)
-	authorities, err := os.ReadFile(file)
+	authorities, err := bounded.ReadFile(file, bounded.Large())
 	switch {
 	case file != "" && err != nil:
 		return fmt.Sprintf("the file in %s cannot be read, so correct that variable", variable)

@@ -3,10 +3,11 @@ package failpoint
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"convoy/internal/system/bounded"
 )
 
 // A Speed is how long a simulated machine takes for one example: to pass it through the network,
@@ -62,7 +63,7 @@ func armSpeed(value string) bool {
 }
 
 func readSpeed(path string) bool {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, bounded.Small)
 	return err == nil && storeSpeed(strings.TrimSpace(string(text)))
 }
 

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/sleep"
 )
 
@@ -83,7 +84,7 @@ func readFolders(args []string) ([]secret, error) {
 			if e.IsDir() {
 				continue
 			}
-			if files[e.Name()], err = os.ReadFile(filepath.Join(dir, e.Name())); err != nil {
+			if files[e.Name()], err = bounded.ReadFile(filepath.Join(dir, e.Name()), bounded.Small); err != nil {
 				return nil, err
 			}
 		}

@@ -8,12 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"convoy/internal/system/bounded"
 )
 
 // secret has the fields of Kubernetes' type Secret that this program uses.
@@ -41,7 +42,7 @@ func connect(account string) (*server, error) {
 	}
 	files := map[string]string{}
 	for _, name := range []string{"ca.crt", "namespace", "token"} {
-		text, err := os.ReadFile(filepath.Join(account, name))
+		text, err := bounded.ReadFile(filepath.Join(account, name), bounded.Small)
 		if err != nil {
 			return nil, fmt.Errorf("%w: give the pod a service account", err)
 		}
@@ -93,7 +94,7 @@ func (s *server) call(ctx context.Context, method, url string, body []byte) ([]b
 	if err != nil {
 		return nil, err
 	}
-	answer, err := io.ReadAll(response.Body)
+	answer, err := bounded.ReadAll(response.Body, bounded.Small)
 	switch err = errors.Join(err, response.Body.Close()); {
 	case err != nil:
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/smithy-go/logging"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/download"
 	"convoy/internal/system/failure"
 )
@@ -72,7 +73,7 @@ func addressingStyle() string {
 	if err != nil {
 		return "" // load reports it
 	}
-	content, _ := os.ReadFile(cmp.Or(env.SharedConfigFile, config.DefaultSharedConfigFilename())) // the SDK too takes an unreadable file for empty
+	content, _ := bounded.ReadFile(cmp.Or(env.SharedConfigFile, config.DefaultSharedConfigFilename()), bounded.Small) // the SDK too takes an unreadable file for empty
 	profile := cmp.Or(env.SharedConfigProfile, config.DefaultSharedConfigProfile)
 	var style, section, parent string
 	parentIndent := 0

@@ -3,12 +3,13 @@ package platform
 import (
 	"bytes"
 	"encoding/json"
-	"os"
+
+	"convoy/internal/system/bounded"
 )
 
 // ReadJSON decodes a small file. It skips the byte order mark that editors on Windows add.
 func ReadJSON(path string, into any) error {
-	text, err := os.ReadFile(path)
+	text, err := bounded.ReadFile(path, bounded.Large())
 	if err != nil {
 		return err
 	}

@@ -9,9 +9,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"strconv"
 	"sync"
+
+	"convoy/internal/system/bounded"
 )
 
 const (
@@ -55,7 +56,7 @@ func claim(address string) (net.Listener, error) {
 // firstEphemeral returns the first port that the system uses for outgoing connections.
 func firstEphemeral() int {
 	const usual = 32768
-	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range") // only Linux has it
+	text, _ := bounded.ReadFile("/proc/sys/net/ipv4/ip_local_port_range", bounded.Small) // only Linux has it
 	var first int
 	if _, err := fmt.Sscan(string(text), &first); err != nil || first < firstPort+tries {
 		return usual

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/kernels/gpu"
 )
@@ -82,7 +83,7 @@ func (d *Driver) loadProgram(source string) (program uintptr, ok bool) {
 	if d.cacheFolder == "" {
 		return 0, false
 	}
-	file, err := os.ReadFile(d.cachePath(source))
+	file, err := bounded.ReadFile(d.cachePath(source), bounded.Large())
 	size := len(file) - sha256.Size
 	if err != nil || size <= 0 {
 		return 0, false

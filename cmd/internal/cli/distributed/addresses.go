@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"convoy/internal/system/bounded"
 )
 
 // ownHost is an IP address of this machine.
@@ -35,7 +37,7 @@ func ownHosts() []string {
 
 // describe reads what Linux says about an interface. Other systems have no such folder.
 func describe(ip net.IP, dir string) ownHost {
-	text, _ := os.ReadFile(filepath.Join(dir, "speed"))
+	text, _ := bounded.ReadFile(filepath.Join(dir, "speed"), bounded.Small)
 	megabits, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	_, err := os.Stat(filepath.Join(dir, "bridge")) // such as Docker's, whose speed is made up
 	return ownHost{ip, max(megabits, 0), err == nil}

@@ -19,6 +19,7 @@ import (
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -66,13 +67,9 @@ func (f WebhookFlags) sender() (*webhookSender, error) {
 
 // readSecret keeps the path out of its errors: it may be the secret, given by mistake.
 func readSecret(path string) ([]byte, error) {
-	const most = 1024 // bytes
-	content, err := cli.ReadStart(path, most+1)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%w: name a file that this user can read", errors.Unwrap(err))
-	case len(content) > most:
-		return nil, fmt.Errorf("more than %d bytes: name a file that has only the secret", most)
+	content, err := bounded.ReadFile(path, 1<<10)
+	if err != nil {
+		return nil, fmt.Errorf("%w: name a file that has only the secret, and that this user can read", errors.Unwrap(err))
 	}
 	return parseWebhookSecret(string(content))
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/cluster/admission"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -63,7 +63,7 @@ func (f TokenFlags) Read(roles ...keys.Role) (*admission.Token, error) {
 // readToken also reads the UTF-16 that Windows PowerShell writes, which for a token's letters only
 // adds a mark and zeros. The file may have the whole command from Line.
 func readToken(path string) (string, error) {
-	text, err := cli.ReadStart(path, 1<<10)
+	text, err := bounded.ReadFile(path, bounded.Small)
 	for _, mark := range []string{"\ufeff", "\xff\xfe", "\xfe\xff"} {
 		text = bytes.TrimPrefix(text, []byte(mark))
 	}

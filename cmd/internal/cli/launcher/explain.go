@@ -12,6 +12,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/digest"
+	"convoy/internal/system/bounded"
 )
 
 // A launcher such as srun merges the output of all tasks. There one task prints an error that several
@@ -73,7 +74,7 @@ func (t Task) firstWith(name string) (number int, known bool) {
 		return t.Number, errors.Join(err, f.Close()) == nil
 	}
 	for tries := 0; tries < 20 && errors.Is(err, fs.ErrExist); tries++ {
-		text, _ := os.ReadFile(path) // it is empty for a moment
+		text, _ := bounded.ReadFile(path, bounded.Small) // it is empty for a moment
 		if number, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
 			return number, number >= 0 && number < t.Tasks
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"convoy/internal/system/audience"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 )
 
@@ -48,7 +49,7 @@ func checksumAt(path string) string {
 
 // recordedChecksums returns the checksums of what Convoy has written at place.
 func recordedChecksums(place string) []string {
-	beside, _ := os.ReadFile(checksumFile(place)) // most files have none
+	beside, _ := bounded.ReadFile(checksumFile(place), bounded.Small) // most files have none
 	return strings.Fields(string(beside) + " " + platform.Attribute(place, checksumAttribute))
 }
 

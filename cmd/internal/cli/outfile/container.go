@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -33,7 +34,7 @@ func InContainer(ctx context.Context, args []string, run func(context.Context) e
 	if table == "" {
 		return run(ctx)
 	}
-	text, err := os.ReadFile(table)
+	text, err := bounded.ReadFile(table, bounded.Large())
 	if err != nil {
 		return failure.Usagef("%s: %w: set it to /proc/self/mountinfo, or unset it", MountsVariable, err)
 	}

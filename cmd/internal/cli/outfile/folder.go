@@ -16,6 +16,7 @@ import (
 	"convoy/internal/hub"
 	"convoy/internal/runs/protected"
 	"convoy/internal/system/audience"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 )
@@ -116,7 +117,7 @@ func lostOfExportedFolder(place string, next *hub.ExportedFolder) string {
 		return otherModel
 	}
 	for _, name := range hub.WrittenFiles[1:] {
-		content, err := os.ReadFile(filepath.Join(place, name))
+		content, err := bounded.ReadFile(filepath.Join(place, name), bounded.Large())
 		if err == nil && !bytes.Equal(content, next.Files[name]) && digest.Of(content).String() != old.Checksums[name] {
 			return "has a " + name + " that may have been edited"
 		}

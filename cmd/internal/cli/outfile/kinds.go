@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"convoy/cmd/internal/cli"
 	"convoy/internal/cluster/backup"
 	"convoy/internal/data/core"
 	"convoy/internal/formats/csvout"
@@ -83,11 +82,11 @@ func reading(test func(io.Reader) bool) func(path string) bool {
 
 // beginning tests whether a text file begins with one of the texts.
 func beginning(texts ...string) func(path string) bool {
-	return func(path string) bool {
-		head, err := cli.ReadStart(path, 64)
+	return reading(func(r io.Reader) bool {
+		head, err := io.ReadAll(io.LimitReader(r, 64))
 		content := strings.TrimPrefix(string(head), csvout.Mark)
 		return err == nil && slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(content, text) })
-	}
+	})
 }
 
 // hasEarly reports whether the first megabyte of a stream has all the texts.

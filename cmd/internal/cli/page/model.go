@@ -10,6 +10,7 @@ import (
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/internal/web/auth"
@@ -108,7 +109,7 @@ func (f *ModelFlags) token() (string, error) {
 	token, given := os.LookupEnv(tokenVariable)
 	if f.tokenFile != "" {
 		source, given = "--token-file "+platform.Quote(f.tokenFile), true
-		content, err := cli.ReadStart(f.tokenFile, 4<<10)
+		content, err := bounded.ReadFile(f.tokenFile, bounded.Small)
 		if err != nil {
 			return "", failure.Usagef("--token-file: %w: name a file with the token", err)
 		}

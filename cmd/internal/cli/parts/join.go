@@ -16,6 +16,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/robustio"
 
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/internal/system/sleep"
 )
@@ -77,7 +78,7 @@ func (r *run) claimJoin(ctx context.Context) (claim *os.File, n int, _ error) {
 			if file, err := r.folder.claim(path); file != nil || err != nil {
 				return file, n, err
 			}
-			if beats, _ := os.ReadFile(path); int64(len(beats)) != size { // NFS may answer Stat from its cache
+			if beats, _ := bounded.ReadFile(path, bounded.Large()); int64(len(beats)) != size { // NFS may answer Stat from its cache
 				size, since = int64(len(beats)), time.Now()
 			}
 			if !sleep.For(ctx, pollEvery) {

@@ -13,6 +13,7 @@ import (
 
 	"convoy/internal/data/search"
 	"convoy/internal/lists"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/sleep"
 )
 
@@ -158,7 +159,7 @@ func (r *run) take(p part, claim int, begun []string) (d *draft, missing []int, 
 
 // reuse fills the unknown ones of records from one of a part's files, and reports whether all are known.
 func (r *run) reuse(records []record, p part, ending string) bool {
-	file, _ := os.ReadFile(r.folder.path(p.id, ending)) // the other results are computed
+	file, _ := bounded.ReadFile(r.folder.path(p.id, ending), bounded.Large()) // the other results are computed
 	kept := appendRecords(nil, file, p.id)
 	for i := range min(len(kept), len(records)) {
 		if records[i].data == nil && r.stillHolds(kept[i], p.images[i]) {

@@ -15,6 +15,7 @@ import (
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/runs/protected"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/keys"
@@ -123,11 +124,11 @@ func (k wantedKey) provide(a *keys.Authority) error {
 // copyKeyFile writes a whole file unless it exists. A key's only .crt file is the certificate of
 // its authority, which never changes.
 func copyKeyFile(from, to string) error {
-	text, err := os.ReadFile(from)
+	text, err := bounded.ReadFile(from, bounded.Small)
 	if err != nil {
 		return err
 	}
-	if found, err := os.ReadFile(to); !errors.Is(err, fs.ErrNotExist) {
+	if found, err := bounded.ReadFile(to, bounded.Small); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil && filepath.Ext(to) == ".crt" && !bytes.Equal(found, text) {
 			return fmt.Errorf("%s has a key of another authority: restore that authority, or empty the folder", filepath.Dir(to))
 		}

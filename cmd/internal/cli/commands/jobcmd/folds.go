@@ -19,6 +19,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/platform"
 	"convoy/internal/text"
 	"convoy/internal/text/printable"
@@ -104,7 +105,7 @@ func (suspects suspectFiles) write(c *cobra.Command, from runs.Reader, s *api.Jo
 	}
 	for _, f := range []*outfile.File{suspects.table, suspects.picture} {
 		f.DerivedFrom(suspects.sources...)
-		content, err := os.ReadFile(filepath.Join(scratch, filepath.Base(f.Path)))
+		content, err := bounded.ReadFile(filepath.Join(scratch, filepath.Base(f.Path)), bounded.Large())
 		if err == nil {
 			err = f.Write(content)
 		}

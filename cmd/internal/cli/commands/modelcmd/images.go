@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"image/png"
 	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +19,7 @@ import (
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/target"
 	"convoy/internal/text"
@@ -143,7 +143,7 @@ func sourceOf(m data.Image) infer.Source {
 // fileOf returns an image as the content of a file.
 func fileOf(m data.Image) ([]byte, error) {
 	if m.Path != "" {
-		return os.ReadFile(m.Path)
+		return bounded.ReadFile(m.Path, infer.MaxFileBytes)
 	} else if m.Pixels == nil {
 		return m.Content, nil
 	}

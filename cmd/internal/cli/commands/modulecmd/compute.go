@@ -14,6 +14,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/job"
 	"convoy/kernels"
@@ -91,7 +92,7 @@ func readStep(folder string, t *scoring.Network) (s step, err error) {
 }
 
 func readSettings(path string) (f job.File, err error) {
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, bounded.Large())
 	if err != nil {
 		return f, err
 	}

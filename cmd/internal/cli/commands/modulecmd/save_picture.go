@@ -1,13 +1,12 @@
 package modulecmd
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/system/audience"
+	"convoy/internal/system/bounded"
 )
 
 // savePictureCommand copies a picture that Python has kept in memory, under the rules of every other output.
@@ -22,7 +21,7 @@ func savePictureCommand() *cobra.Command {
 		if private {
 			file.DerivedFrom(audience.Unknown)
 		}
-		content, err := os.ReadFile(args[0])
+		content, err := bounded.ReadFile(args[0], bounded.Large())
 		if err == nil {
 			err = file.Write(content)
 		}

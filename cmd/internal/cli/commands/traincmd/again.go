@@ -13,6 +13,7 @@ import (
 	"convoy/checkpoint"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/train"
@@ -49,7 +50,7 @@ func (f *trainFlags) trainOrRepeat(c *cobra.Command, o train.Options, share func
 
 // checkSame returns an error unless dir has the run that is asked for.
 func (r request) checkSame(ctx context.Context, c *cobra.Command, dir string) error {
-	if last, _ := os.ReadFile(markFile(dir)); r.file == nil && r.sweep == nil && r.mark == string(last) {
+	if last, _ := bounded.ReadFile(markFile(dir), bounded.Small); r.file == nil && r.sweep == nil && r.mark == string(last) {
 		return nil
 	}
 	differences, err := r.differences(ctx, c, dir)

@@ -32,7 +32,7 @@ func storeFlags(dir string, flags *inputs.Job) error {
 	if err != nil {
 		return err
 	}
-	record, err := os.ReadFile(filepath.Join(dir, rundir.JobFile))
+	record, err := job.ReadSource(filepath.Join(dir, rundir.JobFile))
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func storeFlags(dir string, flags *inputs.Job) error {
 // working directory. It returns nil if they are unknown.
 func storedFlags(jobFile string) *inputs.Job {
 	var stored flagsFile
-	text, _ := os.ReadFile(jobFile) // without it, the digests differ
+	text, _ := job.ReadSource(jobFile) // without it, the digests differ
 	if platform.ReadJSON(filepath.Join(filepath.Dir(jobFile), rundir.Flags), &stored) != nil || stored.JobFile != digest.Of(text).String() {
 		return nil
 	}

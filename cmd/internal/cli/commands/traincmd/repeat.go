@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -53,7 +53,7 @@ func (f *trainFlags) request() (r request, err error) {
 	}
 	given := slices.Concat([]string{f.resume}, lists.Map(f.job.Overrides(), withoutDetails))
 	for _, path := range []string{f.job.File, f.sweep} {
-		text, _ := os.ReadFile(path) // reading it as a job says what is wrong
+		text, _ := job.ReadSource(path) // reading it as a job says what is wrong
 		given = append(given, path, string(text))
 	}
 	r.mark = digest.Of(fmt.Appendf(nil, "%q", given)).String()
@@ -86,7 +86,7 @@ func (r request) checkWorkers(dir string, workers int) error {
 func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (bool, error) {
 	path := markFile(dir)
 	repeats := runs.Resumable(dir)
-	if last, _ := os.ReadFile(path); repeats && (r.mark == "" || r.mark == string(last)) { // a run of plain `train` has none
+	if last, _ := bounded.ReadFile(path, bounded.Small); repeats && (r.mark == "" || r.mark == string(last)) { // a run of plain `train` has none
 		return true, nil
 	}
 	if repeats {
@@ -108,7 +108,7 @@ func (r request) repeats(ctx context.Context, c *cobra.Command, dir string) (boo
 func (r request) checkJoined(ctx context.Context, c *cobra.Command, dir string) error {
 	var differences []string
 	var err error
-	switch owners, _ := os.ReadFile(markFile(dir)); r.mark {
+	switch owners, _ := bounded.ReadFile(markFile(dir), bounded.Small); r.mark {
 	case "":
 		differences, err = overriddenSettings(dir, r.overrides)
 	case string(owners):

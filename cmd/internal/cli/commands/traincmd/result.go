@@ -37,7 +37,7 @@ func (f *trainFlags) printResult(c *cobra.Command, res *train.Result, saidData b
 	if o == cli.JSON {
 		return cli.WriteJSON(w, res.Summary)
 	}
-	jobFile, _ := os.ReadFile(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
+	jobFile, _ := job.ReadSource(filepath.Join(res.Dir, rundir.JobFile)) // without it, fewer metrics are shown
 	deciding := runs.DecidingMetrics(string(jobFile))
 	out := cli.Printer{To: w}
 	if res.ModelChoice != nil && !saidData {
