@@ -22,6 +22,8 @@
 // calibrate.go calibrates a model: calibrate_fit.go fits the temperature, and calibrate_decision.go has the
 // threshold of the positive class.
 //
+// save.go writes a run's model with its calibration, and export.go converts it for other programs.
+//
 // student.go compares a student with its teacher, and suspects.go writes the examples whose labels may be wrong.
 //
 // # Subpackages

@@ -73,6 +73,16 @@ func Export(t *scoring.Network, library string) (*ExportedFolder, error) {
 
 var titles = map[string]string{Timm: "timm", Transformers: "Transformers"}
 
+// LibrariesOf returns the libraries that have the network with a name.
+func LibrariesOf(model string) []string {
+	m, _ := zoo.Find(model) // no library has the others
+	return librariesWith(m.Names)
+}
+
+func librariesWith(names zoo.Names) []string {
+	return slices.DeleteFunc(slices.Clone(Libraries), func(library string) bool { return !has(library, names) })
+}
+
 func has(library string, names zoo.Names) bool {
 	return library == Timm && names.Timm != "" || library == Transformers && names.Transformers != ""
 }
@@ -89,7 +99,7 @@ func LibraryFor(m *modelfile.Export, wanted string) (library string, notes notic
 
 // choose prefers the library that crops as the model does, which is usually that of its weights.
 func choose(m *modelfile.Export, names zoo.Names, wanted string) (string, error) {
-	able := slices.DeleteFunc(slices.Clone(Libraries), func(library string) bool { return !has(library, names) })
+	able := librariesWith(names)
 	switch {
 	case len(able) == 0:
 		var models []string

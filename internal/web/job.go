@@ -57,9 +57,9 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 }
 
 func (v *visit) job(id string) view {
-	parts := []string{"summary", "folds", "targets", "curves", "timing", "choice", "images", "results", "notes"}
+	parts := []string{"summary", "folds", "targets", "curves", "timing", "files", "choice", "images", "results", "notes"}
 	if v.status(id).GetPhase() == api.Phase_PHASE_FINISHED {
-		parts = []string{"result", "folds", "targets", "curves", "summary", "timing", "choice", "images", "results", "notes"}
+		parts = []string{"result", "files", "folds", "targets", "curves", "summary", "timing", "choice", "images", "results", "notes"}
 	}
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
@@ -127,6 +127,11 @@ func runsOf(jobs ...*api.JobStatus) (runs []run) {
 }
 
 func (r run) Paused() bool { return r.Phase == api.Phase_PHASE_PAUSED }
+
+// Resumable reports whether the job has failed in a way from which it can continue.
+func (r run) Resumable() bool {
+	return r.Phase == api.Phase_PHASE_FAILED && r.Cause != api.Cause_CAUSE_DIVERGED
+}
 
 // Validates reports whether the job has validation examples.
 func (r run) Validates() bool { return dataOf(r.JobStatus).Val > 0 }

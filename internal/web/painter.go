@@ -33,6 +33,9 @@ const (
 	// A dedicated process limits only its automatic refreshes: the job may train on the same machine.
 	dedicatedFactor = 10
 
+	// A visitor waits for each export and report, and they do not repeat by themselves, so their pauses are shorter.
+	filesFactor = 10
+
 	keepModel = time.Minute
 )
 
@@ -45,9 +48,9 @@ type painter struct {
 
 	mu sync.Mutex
 	// Each has its own account, because one evaluation costs as much as many drawings.
-	drawingsPaid, examinationsPaid, photosPaid, factsPaid time.Time
-	loaded                                                download
-	forget                                                *time.Timer
+	drawingsPaid, examinationsPaid, photosPaid, factsPaid, filesPaid time.Time
+	loaded                                                           download
+	forget                                                           *time.Timer
 }
 
 func (p *painter) paint(ctx context.Context, c runs.Reader, j *api.JobStatus, layer string, chosen int, following bool) (d *drawing, err error) {
@@ -99,6 +102,23 @@ func (p *painter) work(ctx context.Context, c runs.Reader, j *api.JobStatus, pai
 	return do()
 }
 
+// borrow lends the painter's turn and its memory to work that loads a model by itself, unless fits returns an error.
+func (p *painter) borrow(ctx context.Context, fits, work func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := cmp.Or(ctx.Err(), fits()); err != nil {
+		return err
+	}
+	began := time.Now()
+	debt := max(p.filesPaid.Sub(began), 0)
+	if debt > maxCredit && !p.dedicated {
+		return errResting
+	}
+	defer func() { p.filesPaid = began.Add(debt + filesFactor*time.Since(began)) }()
+	p.loaded = download{} // never two in memory
+	return work()
+}
+
 // lifeOf returns how long the result of a painter's work holds.
 func lifeOf(err error) time.Duration {
 	switch {
@@ -122,32 +142,64 @@ func (p *painter) forgetLater() {
 	})
 }
 
-// checkSize needs only the recipe, so it can refuse a network before its download.
-func (p *painter) checkSize(j *api.JobStatus) error {
+// A footprint says what a job's network needs. It follows from the recipe, so the painter can refuse a network
+// before its download.
+type footprint struct {
+	bytes   int64 // of a checkpoint, the activations and the examples
+	weights int64 // bytes of one copy
+	macs    int   // of an example
+	room    int64 // bytes that the page may take in a coordinator
+}
+
+func footprintOf(j *api.JobStatus) (footprint, error) {
 	r, err := job.ParseRecipe([]byte(j.Recipe))
 	if err != nil {
-		return err
+		return footprint{}, err
 	}
 	net, err := models.ForRecipe(r)
 	if err != nil {
-		return err
+		return footprint{}, err
 	}
 	pass := net.Memory(scoring.SamplesAtOnce, 1)
 	state := pass.Parameters * (1 + len(optim.RuleFor(r).Slots()))
 	examples := scoring.MaxSamples * (r.Data.Channels*r.Data.Height*r.Data.Width + 4*net.Input().Len())
-	bytes := int64(state + pass.Activations + examples)
-	if p.dedicated {
-		return host.Afford("examining the network", bytes, "open the page on another machine")
-	}
 	need, err := models.NeedOf(r)
-	if err != nil {
-		return err
-	}
 	// Jobs together leave a fifth of the memory, and a single one may leave less.
-	room := min(maxModelBytes, host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
-	if bytes > room || net.MACs() > maxMACs {
-		return refusal(codes.FailedPrecondition,
-			"the network is too large to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", j.Job)
+	room := min(host.Memory()/8, host.Memory()-need.CoordinatorFor(1))
+	return footprint{int64(state + pass.Activations + examples), int64(pass.Parameters), net.MACs(), room}, err
+}
+
+// checkSize returns an error unless the painter can draw and evaluate a job's network.
+func (p *painter) checkSize(j *api.JobStatus) error {
+	switch f, err := footprintOf(j); {
+	case err != nil:
+		return err
+	case p.dedicated:
+		return host.Afford("examining the network", f.bytes, "open the page on another machine")
+	case f.bytes > min(maxModelBytes, f.room) || f.macs > maxMACs:
+		return tooLargeToExamine(j, "the network is too large")
+	}
+	return nil
+}
+
+func tooLargeToExamine(j *api.JobStatus, why string) error {
+	return refusal(codes.FailedPrecondition, "%s to examine beside the training: do that on your machine with `coordinator job report %s -o run.html`", why, j.Job)
+}
+
+// checkConversion returns an error unless a job's network fits into memory together with the copies that an export
+// makes. maxModelBytes does not apply, because the memory is free again when the file is written. The error names
+// the work with a verb, and a command that does it elsewhere.
+func (p *painter) checkConversion(j *api.JobStatus, verb, command string) error {
+	f, err := footprintOf(j)
+	switch bytes := f.bytes + scoring.ExportCopies*f.weights; {
+	case err != nil:
+		return err
+	case p.dedicated:
+		return host.Afford("converting the network", bytes, "open the page on another machine")
+	case bytes > f.room:
+		need, have := host.BytesApart(bytes, max(0, f.room))
+		return refusal(codes.FailedPrecondition, "the page needs %s of memory to %s this model, and may take only %s beside the training: do that on your machine with `%s`",
+			need, verb, have, command)
 	}
 	return nil
 }

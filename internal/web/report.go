@@ -108,6 +108,11 @@ func (r *report) load(ctx context.Context, best bool, named *scoring.Network) er
 // Report returns all views of a job as one file. It examines the newest checkpoint or the best one. If calibrated is
 // not nil, it is a calibrated file of the job, and the report is about that file's answers.
 func Report(ctx context.Context, reader runs.Reader, id string, best bool, calibrated *scoring.Network) ([]byte, error) {
+	return wholeReport(ctx, reader, id, best, calibrated, true)
+}
+
+// wholeReport is Report. local lets it read the corrections in the folder that the job's file names.
+func wholeReport(ctx context.Context, reader runs.Reader, id string, best bool, calibrated *scoring.Network, local bool) ([]byte, error) {
 	r, err := newReport(ctx, reader, id)
 	if err != nil {
 		return nil, err
@@ -125,7 +130,7 @@ func Report(ctx context.Context, reader runs.Reader, id string, best bool, calib
 	if err != nil {
 		r.Network.Note = "The network is not drawn: " + err.Error()
 	}
-	r.Folds = reportedFolds(ctx, reader, j)
+	r.Folds = reportedFolds(ctx, reader, j, local)
 	if r.Folds.Result != nil || r.Mistakes.Examination != nil {
 		r.Review = r.review(j, nil, nil)
 	}

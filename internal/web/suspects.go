@@ -85,8 +85,8 @@ func (v *visit) turnToSuspects(d *jobView) {
 const noSuspects = "The suspects are not shown: "
 
 // reportedFolds returns a job's cross-validation with its first open suspects.
-func reportedFolds(ctx context.Context, from runs.Reader, j *api.JobStatus) foldsView {
-	f := foldsOf(crossValidationOf(ctx, from, j, true))
+func reportedFolds(ctx context.Context, from runs.Reader, j *api.JobStatus, local bool) foldsView {
+	f := foldsOf(crossValidationOf(ctx, from, j, local))
 	if f.Result == nil {
 		return f
 	}
@@ -129,10 +129,16 @@ func (v *visit) withoutHeldOut(j *api.JobStatus) string {
 		return "The result of the folds follows when the job has finished."
 	case j.Phase != api.Phase_PHASE_FINISHED:
 		return "The job has not finished, so its folds have no result."
-	case !v.page.painter.dedicated && set.Train*set.Classes > maxAnswers:
+	case v.page.hasTooManyAnswers(j):
 		return "The folds have too many predictions to examine beside the training: open the job with `coordinator job web`."
 	}
 	return ""
+}
+
+// hasTooManyAnswers reports whether the held-out predictions of a job would take too much of the process's memory.
+func (p *Page) hasTooManyAnswers(j *api.JobStatus) bool {
+	set := dataOf(j)
+	return !p.painter.dedicated && set.Train*set.Classes > maxAnswers
 }
 
 func foldsOf(result *crossValidation, err error) foldsView {

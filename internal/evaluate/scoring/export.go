@@ -49,13 +49,13 @@ func (t *Network) Bare(copies int) (*modelfile.Export, error) {
 	return m, nil
 }
 
-// exportCopies is the number of copies of the weights in memory in addition to the checkpoint:
+// ExportCopies is the number of copies of the weights in memory in addition to the checkpoint:
 // without auxiliary layers, in the format's order, and in its file.
-const exportCopies = 3
+const ExportCopies = 3
 
 // Exportable returns the network with its Card, and notes for the user that hold for every format.
 func (t *Network) Exportable() (m *modelfile.Export, notes notice.List, err error) {
-	if m, err = t.Bare(exportCopies); err != nil {
+	if m, err = t.Bare(ExportCopies); err != nil {
 		return nil, nil, err
 	}
 	if m.Card, err = t.Card(); err != nil {

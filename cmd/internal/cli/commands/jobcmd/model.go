@@ -1,12 +1,15 @@
 package jobcmd
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/cmd/internal/cli/remote"
+	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
@@ -14,6 +17,7 @@ import (
 	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/text"
+	"convoy/kernels"
 )
 
 func modelCommand(r *remote.Flags) *cobra.Command {
@@ -70,7 +74,7 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	} else if err != nil {
 		return err
 	}
-	s = saved.status
+	s = saved.Status
 	if !best {
 		if err := besideModel(c, run, s, file); err != nil { // they need the data set, which may be gone
 			cli.Warn(c, "the model is saved, but not the labels that may be wrong: "+err.Error())
@@ -84,7 +88,22 @@ func saveModel(c *cobra.Command, run runs.Run, out cli.Destination, best bool) e
 	}
 	cli.Warn(c, lists.Map(found, func(caution cautions.Caution) string { return caution.Text })...)
 	step, _ = s.Checkpoint(best)
-	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), saved.sha256, text.If(saved.calibrated, out.Path), found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), saved.sha256)
+	return out.Print(c, DownloadJSON{s.GetJob(), out.Path, step, s.ModelStep(), saved.SHA256, text.If(saved.Calibrated, out.Path), found}, "%s: step %d of %d, SHA-256 %s", out.Path, step, s.ModelStep(), saved.SHA256)
+}
+
+// writeModel writes a run's newest or best checkpoint, with the card that the run's name means.
+func writeModel(c *cobra.Command, run runs.Run, best bool, file *outfile.File) (saved evaluate.SavedModel, _ error) {
+	err := cli.WithPool(0, func(pool *kernels.Pool) error {
+		e := evaluate.Evaluator{Pool: pool, Progress: func(stage, unit string) evaluate.Meter { return progress.Start(c, stage, progress.Unit(unit)) }}
+		return file.Fill(func(to *os.File) (err error) {
+			saved, err = e.SaveModel(c.Context(), run, best, to, nil)
+			return err
+		})
+	})
+	if saved.Warning != "" {
+		cli.Warn(c, saved.Warning)
+	}
+	return saved, err
 }
 
 // DownloadJSON is what `job model -o json` prints.

@@ -14,10 +14,8 @@ import (
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/cautions"
-	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/hub"
-	"convoy/internal/notice"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
@@ -71,13 +69,14 @@ To export other weights, name the file of their checkpoint.` + networkHelp,
 	return c
 }
 
-// An exporter writes a network. It returns the number of bytes, and notes for the user.
-type exporter func(*scoring.Network) (bytes int, notes notice.List, err error)
+// An exportWriter writes an export to the file or the folder that the command has claimed.
+type exportWriter func(evaluate.Exported) error
 
 func (f *exportFlags) run(c *cobra.Command, name string) error {
 	claim := f.claimFile
 	f.format = strings.ToLower(f.format)
-	if f.wantsFolder() {
+	folder := f.wantsFolder()
+	if folder {
 		claim = f.claimFolder
 	}
 	write, err := claim(c, name, f.data.Name, f.data.Dir, f.classNames)
@@ -88,17 +87,19 @@ func (f *exportFlags) run(c *cobra.Command, name string) error {
 		if err := f.prepare(c, m.Model, 0); err != nil {
 			return err
 		}
-		runmodel.RecordCautions(m.Network, m.cautions)
 		cautions := cautions.Unrepeated(m.cautions, m.Replacing(c.Context(), cautions.OutputsOf(modelAt(f.out.Path))))
-		bytes, notes, err := write(m.Network)
+		made, err := evaluate.Export(m.Network, evaluate.ExportFormat{Name: f.format, Folder: folder, Preprocessing: f.preprocessing}, m.cautions)
+		if err == nil {
+			err = write(made)
+		}
 		if err != nil {
 			return err
 		}
 		warnOf(c, cautions[len(m.cautions):])
-		if err := cli.PrintNotes(c.ErrOrStderr(), notes.Lines()); err != nil {
+		if err := cli.PrintNotes(c.ErrOrStderr(), made.Notes.Lines()); err != nil {
 			return err
 		}
-		return f.out.Print(c, ExportJSON{f.out.Path, f.format, bytes, m.calibrated, cautions}, "%s: %s, %s", f.out.Path, f.format, host.Bytes(int64(bytes)))
+		return f.out.Print(c, ExportJSON{f.out.Path, made.Format, made.Bytes(), m.calibrated, cautions}, "%s: %s, %s", f.out.Path, made.Format, host.Bytes(int64(made.Bytes())))
 	})
 }
 
@@ -117,7 +118,7 @@ func (f *exportFlags) wantsFolder() bool {
 }
 
 // claimFile checks the flags and settles the format.
-func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, error) {
+func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exportWriter, error) {
 	f.format = cmp.Or(f.format, f.ending())
 	switch {
 	case f.out.Path == "":
@@ -129,22 +130,11 @@ func (f *exportFlags) claimFile(c *cobra.Command, inputs ...string) (exporter, e
 		return nil, err
 	}
 	file, err := outfile.Claim(c, f.out.Path, outfile.Export, inputs...)
-	return func(t *scoring.Network) (_ int, notes notice.List, err error) {
-		var content []byte
-		if f.preprocessing {
-			content, notes, err = t.ExportWithPreprocessing()
-		} else {
-			content, notes, err = t.Export(f.format)
-		}
-		if err != nil {
-			return 0, nil, failure.Usage(err)
-		}
-		return len(content), notes, file.Write(content)
-	}, err
+	return func(x evaluate.Exported) error { return file.Write(x.File) }, err
 }
 
-// claimFolder checks the flags. Its exporter settles the format.
-func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter, error) {
+// claimFolder checks the flags. Without --format, the export chooses the library.
+func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exportWriter, error) {
 	if f.out.Path == "" {
 		return nil, failure.Usagef("no folder to write: name it with -o, such as -o network/")
 	}
@@ -152,17 +142,7 @@ func (f *exportFlags) claimFolder(c *cobra.Command, inputs ...string) (exporter,
 		return nil, err
 	}
 	folder, err := outfile.ClaimFolder(c, f.out.Path, inputs...)
-	return func(t *scoring.Network) (bytes int, _ notice.List, _ error) {
-		made, err := hub.Export(t, f.format)
-		if err != nil {
-			return 0, nil, failure.Usage(err)
-		}
-		f.format = made.Library
-		for _, content := range made.Files {
-			bytes += len(content)
-		}
-		return bytes, made.Notes, folder.Write(made)
-	}, err
+	return func(x evaluate.Exported) error { return folder.Write(x.Folder) }, err
 }
 
 // checkFormat returns an error if another flag contradicts the format.
