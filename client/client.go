@@ -61,12 +61,15 @@ type Options struct {
 	// Note, if not nil, is told why a data set is uploaded although it has a place, and when a
 	// long wait for the cluster begins and ends.
 	Note func(text string)
-	// Keys is the caller's key. If it is nil, the client uses the key from `coordinator login` for that
-	// login's cluster, this account's keys for other clusters on loopback, and no key elsewhere.
+	// Warn, if not nil, is told why Close could not renew the key.
+	Warn func(error)
+	// Keys is the caller's key. If it is nil, the client finds a key as the command line does. It takes the one in
+	// the folder that the variable CONVOY_TLS names, or else the one from `coordinator login` for that login's
+	// cluster, or else this account's keys for a cluster on loopback. Otherwise it has no key.
 	Keys *keys.Ring
 	// Insecure lets a client without Keys call another account's server on loopback, unencrypted. That
 	// account receives all that the client sends. The variable CONVOY_INSECURE=true allows that too.
-	// Insecure also ignores the login.
+	// Insecure also ignores CONVOY_TLS and the login's key.
 	Insecure bool
 	// OneCluster keeps the client with one cluster, also through a recovery or a restore. That is the
 	// cluster with Identity, or else the first one whose members the client learns.
@@ -88,11 +91,14 @@ type Client struct {
 	identity identity
 	progress func(Progress)
 	note     func(string)
+	warn     func(error)
+	target   Target
 	known    atomic.Pointer[[]replica]
 	members  atomic.Pointer[[]string] // as last reported; nil before that
 	current  atomic.Pointer[string]   // address of the replica that answered last
 	failFast atomic.Bool              // until a replica has answered
 	met      atomic.Bool              // a replica has answered
+	answers  atomic.Bool              // a replica has answered, and no call has found the cluster unreachable since
 	patient  bool                     // Options.Timeout is 0
 
 	mu      sync.Mutex
@@ -121,23 +127,12 @@ type replica struct {
 	api.ControlsClient
 }
 
-// Dial returns a client for the coordinators at addresses, a comma-separated list of
-// host:port (or host, for DefaultPort). It does not connect: if the cluster cannot be
-// reached, the first call fails.
-func Dial(addresses string, o Options) (*Client, error) {
-	list, err := Addresses(addresses)
-	if err != nil {
-		return nil, err
-	}
-	if o.Keys == nil && !o.Insecure {
-		if o.Keys, err = keys.ThisAccount().LoginKey(list); err != nil {
-			return nil, err
-		}
-	}
+// newClient returns a client for a list of host:port, with the key in o.
+func newClient(list []string, o Options) (*Client, error) {
 	if o.OnBehalf != nil && (o.Keys == nil || o.Keys.Self().Role != keys.Coordinator) {
 		return nil, errors.New("only a coordinator's key can call in another's name")
 	}
-	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, conns: map[string]replica{}, named: list}
+	c := &Client{timeout: cmp.Or(o.Timeout, DefaultTimeout), dialer: o.Dialer, keys: o.Keys, behalf: o.OnBehalf, progress: o.Progress, note: o.Note, warn: o.Warn, conns: map[string]replica{}, named: list}
 	if c.dialer == nil {
 		c.dialer = rpc.DialTCP
 	}
@@ -176,8 +171,10 @@ func (c *Client) Connections() []grpc.ClientConnInterface {
 	return lists.Map(known, func(r replica) grpc.ClientConnInterface { return r.conn })
 }
 
-// Close ends all running calls and closes the connections.
+// Close ends all running calls and closes the connections. If the client has found its key in a folder, Close first
+// renews that key when it is due, and saves the cluster's current addresses in the login.
 func (c *Client) Close() error {
+	c.updateStoredKey()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
@@ -299,6 +296,7 @@ func (a *attempts) answered() {
 	a.c.current.Store(&r.address)
 	a.c.failFast.Store(false)
 	a.c.met.Store(true)
+	a.c.answers.Store(true)
 	a.endOutage()
 	a.begin(r.address)
 }
@@ -335,6 +333,7 @@ func (a *attempts) next(ctx context.Context, reason error) error {
 }
 
 func (a *attempts) unreachable() error {
+	a.c.answers.Store(false)
 	e := &UnreachableError{Limit: a.limit, remedy: a.remedy, allRun: true, foreign: len(a.foreign) > 0, member: a.c.identity.pins}
 	for i, r := range a.replicas {
 		e.allRun = e.allRun && r.conn.GetState() == connectivity.Ready

@@ -9,10 +9,11 @@
 // says what to do. Calls that wait for a job outlast a reboot: see Options.Timeout. A
 // submission lasts as long as the leader works on it.
 //
-// # Keys
+// # Address and key
 //
-// A client without Options.Keys uses the key from `coordinator login`, if it dials that login's cluster.
-// Otherwise, on loopback, it uses the keys that its account shares with its own
+// Dial("", Options{}) reaches the same cluster, with the same key, as the command line without --addr and --tls.
+// The variables CONVOY_ADDR and CONVOY_TLS come first, and then the login that `coordinator login` has stored.
+// Without either, on loopback, the client uses the keys that its account shares with its own
 // coordinators. It sends nothing to a server of another account that lacks those keys.
 //
 // # Data sets

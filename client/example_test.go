@@ -9,17 +9,16 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"os"
 
 	"convoy/api"
 	"convoy/client"
 )
 
-// Submit a job to a cluster and follow it. The variable CONVOY_ADDR has the address of one
-// of the cluster's coordinators.
+// Submit a job to a cluster and follow it. The empty address means the cluster of the command line:
+// the one in the variable CONVOY_ADDR, or else that of `coordinator login`.
 func Example() {
 	ctx := context.Background()
-	c, err := client.Dial(os.Getenv(client.AddressVariable), client.Options{})
+	c, err := client.Dial("", client.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

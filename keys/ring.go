@@ -83,6 +83,19 @@ func (r *Ring) Expires() time.Time { return r.own.Load().Leaf.NotAfter }
 // Valid returns an error if others would refuse this key in one of the roles.
 func (r *Ring) Valid(roles ...Role) error { return r.checkPair(r.own.Load(), roles...) }
 
+// OpenValid is Open for a key that is about to be used. It fails unless the key is valid now and has one of the roles.
+func OpenValid(dir string, roles ...Role) (*Ring, error) {
+	r, err := Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	_ = r.Refresh() // a coordinator's key renews itself, even if it cannot be saved
+	if err := r.Valid(roles...); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
 func (r *Ring) checkPair(pair *tls.Certificate, roles ...Role) error {
 	chain, err := parseChain(pair.Certificate)
 	if err == nil {

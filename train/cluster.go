@@ -101,7 +101,7 @@ func (s *session) withCluster(ctx context.Context, files []job.File, need models
 			if cfg.Replicated { // the leader may be another process
 				timeout = client.DefaultTimeout
 			}
-			own, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: cfg.Keys, Timeout: timeout, Progress: copied})
+			own, err := client.Target{Addresses: server.Addr()}.Dial(client.Options{Dialer: server.Dial, Keys: cfg.Keys, Timeout: timeout, Progress: copied})
 			if err != nil {
 				return err
 			}
@@ -144,7 +144,7 @@ func (s *session) serve(ctx context.Context, server *coordinator.Server, ring *k
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Run(ctx) })
-	cl, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial, Keys: ring})
+	cl, err := client.Target{Addresses: server.Addr()}.Dial(client.Options{Dialer: server.Dial, Keys: ring})
 	if err != nil {
 		cancel()
 		return errors.Join(err, group.Wait())

@@ -81,11 +81,7 @@ func OpenKey(dir string, roles ...keys.Role) (*keys.Ring, error) {
 	if dir == "" {
 		return nil, nil
 	}
-	ring, err := keys.Open(dir)
-	if err == nil {
-		_ = ring.Refresh() // a coordinator's key renews itself, even if it cannot be saved
-		err = ring.Valid(roles...)
-	}
+	ring, err := keys.OpenValid(dir, roles...)
 	if errors.Is(err, keys.ErrClock) { // not a wrong setting: systemd tries again, until the clock is set
 		return nil, fmt.Errorf("--tls %s: %w", platform.Quote(dir), err)
 	} else if err != nil {

@@ -174,7 +174,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if c.client, err = client.Dial(c.Addresses(), reach); err != nil {
+	if c.client, err = (client.Target{Addresses: c.Addresses()}).Dial(reach); err != nil {
 		return err
 	}
 	for range c.o.Workers {

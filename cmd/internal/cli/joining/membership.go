@@ -4,19 +4,12 @@ package joining
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"convoy/client"
 	"convoy/internal/system/failure"
-	"convoy/internal/system/platform"
 	"convoy/keys"
 )
 
@@ -26,49 +19,16 @@ func Folder(name string) (string, error) {
 	return dir, failure.Usage(err)
 }
 
-// Membership is what the holder of a key knows of its cluster.
-type Membership struct {
-	Dir     string `json:"-"` // the key's folder
-	Cluster string `json:"cluster"`
-	// Identity tells the cluster from others with the same authority. Earlier releases saved none.
-	Identity string `json:"identity,omitempty"`
-	// Token is the ID of a worker's last token. Only another one takes it to another cluster.
-	Token string `json:"token,omitempty"`
-	keys.KnownAddresses
-	// A coordinator also keeps its own addresses.
-	Listen    string `json:"listen,omitempty"`
-	Advertise string `json:"advertise,omitempty"`
-	// OwnAddress says that Advertise was an address of this machine, and not that of a NAT before it.
-	OwnAddress bool `json:"own_address,omitempty"`
-}
+// Membership adds to the stored membership what needs a client.
+type Membership struct{ keys.Membership }
 
 // Load returns the membership in a folder, or nil if there is none.
 func Load(dir string) (*Membership, error) {
-	path := filepath.Join(dir, keys.MembershipFile)
-	m := &Membership{Dir: dir}
-	err := platform.ReadJSON(path, m)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	m, err := keys.LoadMembership(dir)
+	if m == nil {
+		return nil, err
 	}
-	if err == nil && m.Cluster == "" {
-		err = errors.New("it names no cluster")
-	}
-	if err != nil {
-		return nil, failure.Usagef("%s: %w: remove that file, and join again with a token", platform.Quote(path), err)
-	}
-	return m, nil
-}
-
-// Save writes the membership as a whole.
-func (m *Membership) Save() error {
-	text, err := json.MarshalIndent(m, "", "  ")
-	if err == nil {
-		err = platform.WriteFile(filepath.Join(m.Dir, keys.MembershipFile), append(text, '\n'), 0o600)
-	}
-	if err != nil {
-		return fmt.Errorf("save the cluster's addresses: %w", err)
-	}
-	return nil
+	return &Membership{*m}, nil
 }
 
 // Pin returns the options of a client that stays with this cluster.
@@ -79,15 +39,6 @@ func (m *Membership) Pin(o client.Options) client.Options {
 
 // Learn saves what a client with Pin has heard of the cluster.
 func (m *Membership) Learn(cl *client.Client) error { return m.Update(cl.Identity(), cl.Members()) }
-
-// Update saves the cluster's identity and its coordinators, if they have changed.
-func (m *Membership) Update(identity string, members []string) error {
-	if len(members) == 0 || slices.Equal(members, m.Learned) && identity == m.Identity {
-		return nil
-	}
-	m.Identity, m.Learned = identity, members
-	return m.Save()
-}
 
 const learnEvery = 5 * time.Second
 

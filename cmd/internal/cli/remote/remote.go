@@ -4,7 +4,6 @@ package remote
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -16,7 +15,6 @@ import (
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/help"
-	"convoy/cmd/internal/cli/joining"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
@@ -31,14 +29,15 @@ type Flags struct {
 	Timeout time.Duration
 	waits   *pflag.Flag // --timeout; if it is given, the command waits for a coordinator to start
 	addr    *pflag.Flag
-	login   *joining.Membership // nil unless the command uses the login's key
-	shown   progress.Progress   // nil unless the command shows a job's progress
+	target  *client.Target    // nil before UseLogin
+	shown   progress.Progress // nil unless the command shows a job's progress
 }
 
 // Default is the cluster of a command without these flags.
 func Default() *Flags {
+	t := client.TargetFromEnvironment()
 	return &Flags{
-		Address: cmp.Or(os.Getenv(client.AddressVariable), client.DefaultAddress), TLS: os.Getenv(keys.Variable),
+		Address: cmp.Or(t.Addresses, client.DefaultAddress), TLS: t.KeyFolder,
 		Timeout: client.DefaultTimeout, waits: &pflag.Flag{}, addr: &pflag.Flag{},
 	}
 }
@@ -74,11 +73,11 @@ func (r *Flags) WithProgress(c *cobra.Command, do func(*client.Client) error) er
 }
 
 func (r *Flags) with(o client.Options, do func(*client.Client) error) error {
-	cl, hangUp, err := r.dial(o)
+	cl, err := r.dial(o)
 	if err != nil {
 		return err
 	}
-	return hangUp(do(cl))
+	return errors.Join(do(cl), cl.Close())
 }
 
 // WithKey is With for a key that is open. It may be nil.
@@ -86,49 +85,35 @@ func (r *Flags) WithKey(ring *keys.Ring, do func(*client.Client) error) error {
 	if err := r.UseLogin(); err != nil {
 		return err
 	}
-	cl, hangUp, err := r.dialWith(ring, client.Options{})
+	cl, err := r.dialWith(ring, client.Options{})
 	if err != nil {
 		return err
 	}
-	return hangUp(do(cl))
+	return errors.Join(do(cl), cl.Close())
 }
 
-func (r *Flags) dial(o client.Options) (*client.Client, func(error) error, error) {
+func (r *Flags) dial(o client.Options) (*client.Client, error) {
 	if err := r.UseLogin(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	ring, err := cli.OpenKey(r.TLS, keys.Roles()...)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	return r.dialWith(ring, o)
 }
 
-// dialWith returns a client, and a function that takes the command's error and closes the client.
-// After a success that function also renews the key if it is due.
-func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, func(error) error, error) {
+// dialWith returns a client with a key that is open. Call UseLogin first.
+func (r *Flags) dialWith(ring *keys.Ring, o client.Options) (*client.Client, error) {
 	if r.Timeout <= 0 {
-		return nil, nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
+		return nil, failure.Usagef("--timeout %v: want a time above 0, such as 10s", r.Timeout)
 	}
 	o.Timeout, o.FailFast, o.Keys = r.Timeout, !r.waits.Changed, ring
-	if r.login != nil {
-		o = r.login.Pin(o)
-	}
+	o.Warn = func(err error) { _, _ = fmt.Fprintln(os.Stderr, "warning:", err) } // the command has done its work
 	if o.Note != nil && o.FailFast && r.Timeout == client.DefaultTimeout {
 		o.Timeout = 0 // the command can say that it waits for a reboot
 	}
-	c, err := client.Dial(r.Address, o)
-	return c, func(err error) error {
-		if err == nil && ring != nil && ring.Due() {
-			if failed := c.RefreshKey(context.Background()); failed != nil {
-				_, err = fmt.Fprintln(os.Stderr, "warning:", failed)
-			}
-		}
-		if r.login != nil {
-			r.learn(c, err == nil)
-		}
-		return errors.Join(err, c.Close())
-	}, err
+	return r.target.Dial(o)
 }
 
 // transfers shows each upload or download until it is complete, or done is called.
@@ -159,17 +144,17 @@ func (r *Flags) WithRun(c *cobra.Command, name string, do func(runs.Run) error) 
 func (r *Flags) WithFinder(c *cobra.Command, do func(*runs.Finder) error) error {
 	report, done := transfers(c)
 	defer done()
-	finish := func(err error) error { return err }
+	var cl *client.Client
 	f := &runs.Finder{
 		Note: func(text string) { cli.Note(c, printable.Text(text)) },
-		Dial: func() (*client.Client, error) {
-			cl, hangUp, err := r.dial(client.Options{Progress: report, Note: r.noteOf(c)})
-			if err == nil {
-				finish = hangUp
-			}
+		Dial: func() (_ *client.Client, err error) {
+			cl, err = r.dial(client.Options{Progress: report, Note: r.noteOf(c)})
 			return cl, err
 		},
 	}
 	err := do(f)
-	return errors.Join(finish(err), f.Close())
+	if cl != nil {
+		err = errors.Join(err, cl.Close())
+	}
+	return errors.Join(err, f.Close())
 }

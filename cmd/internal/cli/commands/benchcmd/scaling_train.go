@@ -32,7 +32,7 @@ func withTrainCluster(ctx context.Context, threads int, do func(context.Context,
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Run(ctx) })
-	cl, err := client.Dial(server.Addr(), client.Options{Dialer: server.Dial})
+	cl, err := client.Target{Addresses: server.Addr()}.Dial(client.Options{Dialer: server.Dial})
 	if err != nil {
 		stop()
 		return errors.Join(err, group.Wait())

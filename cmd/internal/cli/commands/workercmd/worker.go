@@ -171,7 +171,7 @@ func (f options) run(ctx context.Context) error {
 // isOwnInsecureCluster reports whether the coordinators at some loopback addresses have no keys, and
 // were started by this account or by root. The client reaches no other coordinator without keys there.
 func isOwnInsecureCluster(ctx context.Context, addresses string) bool {
-	cl, err := client.Dial(addresses, client.Options{})
+	cl, err := client.Target{Addresses: addresses}.Dial(client.Options{})
 	if err != nil {
 		return false
 	}
