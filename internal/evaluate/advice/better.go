@@ -123,9 +123,9 @@ func MoreEffort(f job.File, s *api.Scores) []Change {
 // fewTestExamples is the size below which a test split's accuracy is uncertain by about three points or more.
 const fewTestExamples = 400
 
-// Folds returns the step that cross-validates a run whose test split is small, or the zero Step. path
-// is the run's job file. isImported is data.IsImported, whose package the worker must not link.
-func Folds(f job.File, d job.Data, path string, isImported func(dir string) bool) Step {
+// Folds returns the step that cross-validates a run whose test split is small, or the zero Step. again
+// is the command that repeats the run. isImported is data.IsImported, whose package the worker must not link.
+func Folds(f job.File, d job.Data, again []string, isImported func(dir string) bool) Step {
 	small := d.Test < fewTestExamples && d.Labelled() > d.Test
 	dataAllows := d.Folds == 0 && d.Draws == 0
 	followsEvaluations := f.EarlyStop.Patience > 0 || f.Schedule.EvaluatedMetric() != ""
@@ -133,7 +133,7 @@ func Folds(f job.File, d job.Data, path string, isImported func(dir string) bool
 	if !small || !dataAllows || !jobAllows {
 		return Step{}
 	}
-	args := []string{"train", "--job", path, "--folds", "5"}
+	args := slices.Concat(again, []string{"--folds", "5"})
 	if d.ValShare > 0 && !isImported(f.Data.Dir) {
 		args = append(args, "--validation", "none")
 	}

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _child, _handover, _request
-from ._errors import Error
+from ._errors import Error, bad_input
 from ._flags import StrPath
 from ._model import Model
 from ._records import Caution, Field, Rates, Record, Table, wrap
@@ -102,6 +102,8 @@ def submit(*, addr: str | None = None, tls: StrPath | None = None, timeout: str 
 
     The keywords are its flags. `data` and `model` are as in `train`.
     """
+    if flags.get("sweep") is not None:
+        raise bad_input("submit() returns one job, so it takes no sweep=: use `coordinator job sweep`")
     cluster = _cluster(addr, tls, timeout)
     with _request.as_flags(cluster | flags, submit=True) as (plain, template):
         return Job(_child.call("job submit", flags=plain), cluster, template)

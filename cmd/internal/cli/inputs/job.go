@@ -14,8 +14,10 @@ import (
 
 	"convoy/cmd/internal/cli/help"
 	"convoy/internal/prepare"
+	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
+	"convoy/internal/zoo"
 	"convoy/job"
 )
 
@@ -33,11 +35,39 @@ func (j *Job) Flags(flags *pflag.FlagSet) {
 }
 
 // TakeFolder reads a command's argument as the value of --data.
-func (j *Job) TakeFolder(folder string) error {
-	if slices.ContainsFunc(j.Keys(), func(key string) bool { return key == "data" || key == "data.dir" }) {
+func (s *Settings) TakeFolder(folder string) error {
+	if slices.ContainsFunc(s.Keys(), func(key string) bool { return key == "data" || key == "data.dir" }) {
 		return fmt.Errorf("the argument %s and a flag both name the data set: leave out one of them", platform.Quote(folder))
 	}
-	return j.flags.Set("data", folder)
+	return s.flags.Set("data", folder)
+}
+
+// TakeData is TakeFolder for the commands that train. For an argument that is not a data set, its error names
+// the flag that was probably meant.
+func (s *Settings) TakeData(arg string) error {
+	flag := FlagMeantFor(arg)
+	switch {
+	case flag == "":
+		return s.TakeFolder(arg)
+	case s.flags.Lookup(flag[len("--"):]) == nil:
+		return fmt.Errorf("%s is not a data set: name a folder of images", platform.Quote(arg))
+	}
+	return fmt.Errorf("%s needs its flag: %s", platform.Quote(arg), platform.Command(flag, arg))
+}
+
+// FlagMeantFor returns the flag of a run, a job file or a model, and "" for other arguments.
+func FlagMeantFor(arg string) string {
+	_, isModel := zoo.Find(arg)
+	switch {
+	case runs.Resumable(arg):
+		return "--resume"
+	case runs.IsFolder(arg):
+	case IsJobFile(arg):
+		return "--job"
+	case isModel:
+		return "--model"
+	}
+	return ""
 }
 
 // yamlMapping matches the beginning of a job file: a comment, the start of a document, or a key.
@@ -74,6 +104,14 @@ func ReadJob(path string, overrides []string) (job.File, error) {
 	}
 	file, err := job.ParseOverrides(overrides...)
 	return file, failure.Usage(err)
+}
+
+// ReadSweep returns the sweep of the file at path, with the settings applied.
+func (j *Job) ReadSweep(path string) (job.Sweep, error) {
+	if j.File != "" {
+		return job.Sweep{}, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
+	}
+	return prepare.ReadSweepFile(path, j.Overrides())
 }
 
 // ParseJob returns the Job that some flags describe.

@@ -27,10 +27,15 @@ func (r *Flags) noteOf(c *cobra.Command) func(string) {
 
 // Command returns a command line that reaches the same cluster as c, with the same key.
 func Command(c *cobra.Command, words ...string) string {
+	return platform.Coordinator(append(words, Given(c)...)...)
+}
+
+// Given returns the flags with which the user has named the cluster and the key.
+func Given(c *cobra.Command) (flags []string) {
 	for _, name := range []string{"addr", "tls"} {
 		if f := c.Flag(name); f != nil && f.Changed {
-			words = append(words, "--"+name, f.Value.String())
+			flags = append(flags, "--"+name, f.Value.String())
 		}
 	}
-	return platform.Coordinator(words...)
+	return flags
 }

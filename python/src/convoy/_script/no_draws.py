@@ -45,12 +45,16 @@ def _value(flags: Mapping[str, Any], keyword: str, job: str) -> str:
     return found[-1] if found else ""
 
 
+_MOST_JOB_CHARACTERS = 16 << 20  # more than a job file can have with all its recorded changes of the learning rate
+
+
 def _job_text(flags: Mapping[str, Any]) -> str:
     """Returns the YAML of the job's files without comments, and then that of a whole group `data` in `set`."""
     paths = [Path(run, "job.yaml")] if isinstance(run := flags.get("resume"), str | os.PathLike) else []
     paths += [Path(file) for name in ("job", "sweep") if isinstance(file := flags.get(name), str | os.PathLike)]
     texts = []
     for path in filter(os.path.isfile, paths):  # reading a pipe would empty it
-        with contextlib.suppress(OSError):  # the program says what is wrong
-            texts.append(re.sub(r"(^|\s)#.*", "", path.read_text(encoding="utf-8", errors="replace")))
+        # The program says what is wrong with a file that cannot be read, or that is too long.
+        with contextlib.suppress(OSError), path.open(encoding="utf-8", errors="replace") as source:
+            texts.append(re.sub(r"(^|\s)#.*", "", source.read(_MOST_JOB_CHARACTERS)))
     return "\n".join([*texts, _flags.typed({"set": flags.get("set")}, "data") or ""])

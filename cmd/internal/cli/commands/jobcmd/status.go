@@ -2,6 +2,7 @@ package jobcmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -65,9 +66,9 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 
 // showStatus also names the run's calibrated file, unless that is "". h and comparison may be nil.
 func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStatus, about runs.DataJSON, calibrated string, h *crossval.HeldOut, comparison *runs.ComparisonJSON) error {
-	s = runs.WithRateCounts(c.Context(), from, runs.WithFolds(s, h))
-	w, j := c.OutOrStdout(), runs.Reviewed(s, from.Rows(c.Context(), s.GetJob(), 0))
-	j.DataJSON, j.CalibratedFile, j.CrossValidation, j.Comparison = about, calibrated, cmp.Or(pooledOf(c.Context(), from, s, h), j.CrossValidation), comparison
+	s, j := reviewed(c.Context(), from, s, h)
+	j.DataJSON, j.CalibratedFile, j.Comparison = about, calibrated, comparison
+	w := c.OutOrStdout()
 	if o == cli.JSON {
 		return cli.WriteJSON(w, j)
 	}
@@ -81,6 +82,14 @@ func showStatus(c *cobra.Command, from runs.Reader, o cli.Output, s *api.JobStat
 		cli.Note(c, "the model is calibrated, and these are the figures of its training: `"+platform.Coordinator("model", "eval", platform.Operand(s.GetJob()))+"` shows those with the calibration")
 	}
 	return out.Err
+}
+
+// reviewed completes a status from the job's held-out predictions and its ledger. h may be nil.
+func reviewed(ctx context.Context, from runs.Reader, s *api.JobStatus, h *crossval.HeldOut) (*api.JobStatus, runs.StatusJSON) {
+	s = runs.WithRateCounts(ctx, from, runs.WithFolds(s, h))
+	j := runs.Reviewed(s, from.Rows(ctx, s.GetJob(), 0))
+	j.CrossValidation = cmp.Or(pooledOf(ctx, from, s, h), j.CrossValidation)
+	return s, j
 }
 
 // rounds says how the steps of a job with local steps relate to its training steps.

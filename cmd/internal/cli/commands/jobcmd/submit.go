@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,11 +21,11 @@ import (
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/advice"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
 	"convoy/internal/prepare"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
-	"convoy/internal/text/printable"
 	"convoy/job"
 )
 
@@ -48,8 +49,8 @@ func (f *submitFlags) attach(c *cobra.Command, dryRunUsage, watchUsage string) {
 // jobFlags are the flags of `job submit`.
 type jobFlags struct {
 	submitFlags
-	job            inputs.Job
-	out, imageList string
+	job                   inputs.Job
+	sweep, out, imageList string
 }
 
 func jobSubmitCommand(r *remote.Flags) *cobra.Command {
@@ -64,9 +65,13 @@ of ` + "`train`" + `, with a job file, or with both. A FOLDER of images means th
 The command checks the job, and uploads the parts of the data set that the
 cluster does not have. The cluster trains the same model as ` + "`train`" + `, bit for bit.
 
-FOLDER and the path of --weights are on this machine. FOLDER may also be the
-name or digest of a data set that the cluster already stores; ` + "`data list`" + ` shows
-them. --weights also takes one of the cluster's jobs.`,
+FOLDER and the path of --weights are on this machine. As for ` + "`train`" + `, FOLDER may
+also be an archive, an s3:// address or a data set's name. That includes the name
+or digest of a data set that the cluster already stores; ` + "`data list`" + ` shows them.
+--weights also takes one of the cluster's jobs.
+
+--out NAME.safetensors waits for the job, saves its model and NAME-report.html,
+and suggests the next steps.`,
 		Example: `  coordinator job submit photos --out model.safetensors
   coordinator job submit examples/lenet.yaml --lr 0.05 --seed 7 --watch
   coordinator job submit examples/lenet.yaml --dry-run`,
@@ -75,7 +80,10 @@ them. --weights also takes one of the cluster's jobs.`,
 	}
 	f.job.Flags(c.Flags())
 	inputs.ParentFlags(c)
-	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file")
+	explainFlagsOfTrain(c)
+	c.Flags().StringVar(&f.sweep, "sweep", "", "run the hyperparameter search in this sweep file; --out saves its winner")
+	help.JobFile.Add(c.Flags(), "sweep")
+	c.Flags().StringVar(&f.out, "out", "", "wait, and save the model to this safetensors file, with a report beside it")
 	c.Flags().StringVar(&f.imageList, "image-list", "", "write each image's label and split to this CSV file")
 	help.Output.Add(c.Flags(), "image-list")
 	outfile.Flag(c)
@@ -84,51 +92,55 @@ them. --weights also takes one of the cluster's jobs.`,
 	return c
 }
 
-// takeArgument reads a data set as `train` does, and a job file as the value of --job. Unlike `train`, the
-// command needs an argument or a setting, because the default job would occupy a cluster that others share.
+// takeArgument reads a data set as `train` does, and a job file or a run as the value of --job. Unlike
+// `train`, the command needs an argument or a setting, because the default job would occupy a cluster that others share.
 func (f *jobFlags) takeArgument(c *cobra.Command, args []string) error {
 	switch {
-	case len(args) == 0 && (f.job.File != "" || len(f.job.Overrides()) > 0):
+	case len(args) == 0 && (f.job.File != "" || f.sweep != "" || len(f.job.Overrides()) > 0):
 		return nil
 	case len(args) != 1 || args[0] == "":
 		return fmt.Errorf("%d arguments: want one folder of images, one job file such as examples/lenet.yaml, or flags such as --model lenet", len(args))
 	case !inputs.IsJobFile(args[0]) && !runs.Resumable(args[0]):
-		return f.job.TakeFolder(args[0])
+		return f.job.TakeData(args[0])
 	case f.job.File != "":
 		return fmt.Errorf("%s and --job both name a job file: leave one out", platform.Quote(args[0]))
 	}
 	f.job.File = args[0]
+	if runs.Resumable(args[0]) {
+		f.job.File = filepath.Join(args[0], rundir.JobFile)
+	}
 	return nil
 }
 
 func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
+	if f.sweep != "" {
+		return f.runSweep(c, r)
+	}
 	file, err := f.job.Read()
 	if err != nil {
 		return err
 	}
-	var model *outfile.File
-	var suspects suspectFiles
-	crossValidates := file.Data.Folds > 0 && file.Schedule.Start == job.Start{}
-	if c.Flags().Changed("out") { // claimed first, so that a wrong path costs no training
-		if model, err = outfile.Claim(c, f.out, outfile.Checkpoint, f.job.File, file.Weights.From, file.Data.Dir); err == nil && crossValidates {
-			suspects, err = claimSuspects(c, model)
-		}
-		if err != nil {
-			return err
-		}
-		f.watching = true
+	d, err := f.claimOut(c, f.job.File, file)
+	if err != nil {
+		return err
+	}
+	if d != nil {
+		c.SetContext(prepare.StoringPrecedent(c.Context(), &d.prepared))
 	}
 	in, err := f.open(c, r, file)
 	defer f.notes.Close()
 	if err != nil {
 		return err
 	}
-	if model != nil {
-		if err := model.Expect(outfile.ResultOf(in.Recipe)); err != nil {
+	if d != nil {
+		if err := d.model.Expect(outfile.ResultOf(in.Recipe)); err != nil {
 			return err
 		}
+		d.job = in
+		if f.output != cli.JSON {
+			d.flags = &f.job
+		}
 	}
-	suspects.sources = prepare.Sources(in.File)
 	f.notes.Print(allNotes)
 	if f.dryRun {
 		return inputs.PrintDryRun(c.OutOrStdout(), f.output, in, 0)
@@ -138,11 +150,20 @@ func (f *jobFlags) run(c *cobra.Command, r *remote.Flags) error {
 		if err != nil {
 			return err
 		}
-		if err := f.show(c, r, cl, in, s); err != nil || model == nil {
+		if err := f.show(c, r, cl, in, s); err != nil || d == nil {
 			return err
 		}
-		return fetchModel(c, cl, s.GetJob(), model, suspects)
+		return d.deliver(c, cl, s.GetJob())
 	})
+}
+
+// claimOut returns nil without --out. path is that of the job file or the sweep file.
+func (f *jobFlags) claimOut(c *cobra.Command, path string, file job.File) (*delivery, error) {
+	if !c.Flags().Changed("out") {
+		return nil, nil
+	}
+	f.watching = true
+	return claimDelivery(c, f.out, path, file)
 }
 
 // open prepares the job, and writes the list of its images if that is wanted. Close f.notes afterwards.
@@ -161,23 +182,6 @@ func (f *jobFlags) open(c *cobra.Command, r *remote.Flags, file job.File) (prepa
 	}
 	list.DerivedFrom(prepare.Sources(in.File)...)
 	return in, list.Fill(func(to *os.File) error { return in.WriteImages(c.Context(), to) })
-}
-
-// fetchModel downloads the model of a finished job. It reports on stderr, since stdout has the
-// job's status.
-func fetchModel(c *cobra.Command, cl *client.Client, id string, model *outfile.File, suspects suspectFiles) error {
-	s, err := cl.Status(c.Context(), id)
-	if err == nil {
-		_, err = writeModel(c, runs.RunOf(c.Context(), cl, s), false, model)
-	}
-	if err == nil {
-		err = suspects.deliver(c, cl, s)
-	}
-	if err != nil {
-		return savedAs(c, id, model.Path).undelivered(c, err)
-	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "model %s\n", printable.Text(model.Path))
-	return err
 }
 
 // allNotes says how to see all notes of a job for a cluster.

@@ -33,10 +33,9 @@ import (
 )
 
 func jobSweepCommand(r *remote.Flags) *cobra.Command {
-	var f submitFlags
-	var settings inputs.Settings
+	var f jobFlags
 	c := &cobra.Command{
-		Use:   "sweep FILE",
+		Use:   "sweep FILE [FOLDER]",
 		Short: "Run a hyperparameter search",
 		Long: `Submits a sweep (grid search, random search or successive halving) and prints
 its id. FILE is a job file with one more section:
@@ -48,43 +47,75 @@ its id. FILE is a job file with one more section:
       optimizer.lr: {min: 0.001, max: 1, log: true}
       batch: [32, 64, 128]
 
+FOLDER replaces the file's data set, as the argument of ` + "`job submit`" + ` does.
 Each trial is a job. The table and the winner depend only on the file and the
 data. Without a cluster, use ` + "`coordinator train --sweep FILE`" + `.`,
 		Example: `  coordinator job sweep examples/sweep.yaml --watch
   coordinator job sweep examples/sweep.yaml --set sweep.trials=9 --dry-run`,
-		Args: cli.One("a sweep file such as examples/sweep.yaml"),
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 2 && args[1] != "" {
+				return f.job.TakeData(args[1])
+			}
+			return cli.One("a sweep file such as examples/sweep.yaml")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
-			file, err := prepare.ReadSweepFile(args[0], settings.Overrides())
-			if err != nil {
-				return err
-			}
-			sweep, err := f.opener(c, r).Sweep(c.Context(), file)
-			defer f.notes.Close()
-			if err != nil {
-				return err
-			}
-			f.notes.Print(allNotes)
-			if f.dryRun {
-				return inputs.PrintSweepDryRun(c.OutOrStdout(), f.output, sweep)
-			}
-			return r.WithProgress(c, func(cl *client.Client) error { return f.submitSweep(c, r, cl, sweep) })
+			f.sweep = args[0]
+			return f.runSweep(c, r)
 		},
 	}
-	settings.Flags(c.Flags())
+	f.job.Settings.Flags(c.Flags())
+	explainFlagsOfTrain(c)
 	f.attach(c, "check and print the trials, and submit nothing", "follow the sweep until it ends")
 	help.Common(c, "watch", "dry-run", "set", "addr")
 	help.AddCommands(c, "", jobSweepListCommand(r), sweepStatusCommand(r), sweepWatchCommand(r), sweepCancelCommand(r))
 	return c
 }
 
-func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep prepare.Sweep) error {
-	s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
-	if err == nil && !f.watching {
+// runSweep serves `job sweep` and `job submit --sweep`.
+func (f *jobFlags) runSweep(c *cobra.Command, r *remote.Flags) error {
+	if c.Flags().Changed("image-list") {
+		return failure.Usagef("--image-list describes the images of one job: leave it out of a sweep")
+	}
+	file, err := f.job.ReadSweep(f.sweep)
+	if err != nil {
+		return err
+	}
+	d, err := f.claimOut(c, f.sweep, file.Trials[0].File)
+	if err != nil {
+		return err
+	}
+	sweep, err := f.opener(c, r).Sweep(c.Context(), file)
+	defer f.notes.Close()
+	if err != nil {
+		return err
+	}
+	f.notes.Print(allNotes)
+	if f.dryRun {
+		return inputs.PrintSweepDryRun(c.OutOrStdout(), f.output, sweep)
+	}
+	return r.WithProgress(c, func(cl *client.Client) error {
+		s, err := cl.SubmitSweep(c.Context(), sweep.Submission(strings.ToLower(rand.Text()), cli.UserName()))
+		if err != nil {
+			return err
+		}
+		if err := f.showSweep(c, r, cl, sweep, s); err != nil || d == nil {
+			return err
+		}
+		if s, err = cl.Sweep(c.Context(), s.GetSweep()); err != nil {
+			return err
+		}
+		winner := s.GetWinner() - 1 // without a winner, showSweep has failed
+		d.job = sweep.Jobs[winner]
+		return d.deliver(c, cl, s.GetTrials()[winner].GetJob())
+	})
+}
+
+// showSweep reports on a sweep that was just submitted, and follows it if that is wanted.
+func (f *submitFlags) showSweep(c *cobra.Command, r *remote.Flags, cl *client.Client, sweep prepare.Sweep, s *api.SweepRecord) error {
+	if !f.watching {
 		f.foresee(sweep.Jobs[0])
 	}
 	switch {
-	case err != nil:
-		return err
 	case f.watching:
 		return watchSweep(c, r, cl, s, f.output, &f.reporters)
 	case f.output == cli.JSON:
@@ -93,7 +124,7 @@ func (f *submitFlags) submitSweep(c *cobra.Command, r *remote.Flags, cl *client.
 	if _, err := fmt.Fprintln(c.OutOrStdout(), s.GetSweep()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "follow it with `%s`\n", result{id: s.GetSweep(), sweep: true}.watchCommand(c))
+	_, err := fmt.Fprintf(c.ErrOrStderr(), "follow it with `%s`\n", result{id: s.GetSweep(), sweep: true}.watchCommand(c))
 	return err
 }
 

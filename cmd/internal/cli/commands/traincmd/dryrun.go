@@ -70,7 +70,7 @@ func (f *trainFlags) printDryJob(c *cobra.Command, o train.Options) error {
 }
 
 func (f *trainFlags) printDrySweep(c *cobra.Command, o train.Options) error {
-	sweep, err := f.readSweep()
+	sweep, err := f.job.ReadSweep(f.sweep)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (f *trainFlags) request() (r request, err error) {
 	case f.resume != "":
 	case f.sweep != "":
 		r.sweep = new(job.Sweep)
-		*r.sweep, err = f.readSweep()
+		*r.sweep, err = f.job.ReadSweep(f.sweep)
 	default:
 		r.file = new(job.File)
 		*r.file, err = f.job.Read()

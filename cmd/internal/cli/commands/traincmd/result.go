@@ -3,27 +3,20 @@ package traincmd
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"convoy/api"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
-	"convoy/data"
+	"convoy/cmd/internal/cli/nextsteps"
 	"convoy/internal/apitext"
-	"convoy/internal/evaluate/advice"
 	"convoy/internal/evaluate/cautions"
-	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/lists"
-	"convoy/internal/prepare"
 	"convoy/internal/runs"
-	"convoy/internal/system/platform"
-	"convoy/internal/target"
 	"convoy/internal/text"
 	"convoy/internal/text/layout"
 	"convoy/internal/text/printable"
@@ -121,101 +114,14 @@ func metricRows(res *train.Result, deciding []string) (rows [][]string) {
 	return rows
 }
 
-// printNextSteps names the few steps that matter most for a finished run: how to get a better model
-// or a surer result, and how to try it. Only a run that needs neither is told how to deploy its model.
-// A trial, or a run that has failed to learn, is told first how to train, and never how to calibrate or deploy.
+// printNextSteps suggests what to do with a finished run.
 func (f *trainFlags) printNextSteps(ctx context.Context, out *cli.Printer, res *train.Result) {
-	dir, next := res.Dir, cli.WhatNext(out)
-	path := filepath.Join(dir, rundir.JobFile)
-	record, errFile := prepare.ReadJobFile(path, nil)
-	canonical, _ := runs.Open(dir).Recipe() // the result of a run that had finished before has it indented
-	r, errRecipe := job.ParseRecipe(canonical)
-	isTrial := slices.ContainsFunc(res.Cautions, func(c cautions.Caution) bool { return c.Kind == "cut_short" })
-	failed := isTrial || cautions.FailedToLearn(res.Advice, res.Cautions)
-	var learn, compare, auto, longer, better, folds advice.Step
-	switch {
-	case errFile != nil || errRecipe != nil:
-	case isTrial: // its scores say little about the whole job
-		if a := newAdviser(ctx, dir, record, &f.job, f.prepared); a.typed != nil {
-			learn = advice.Step{What: "train the whole job", Args: a.first([]advice.Change{{Without: []string{"max_steps"}}}).Args}
-		}
-	default:
-		record.Data.Dir = nearby(record.Data.Dir)
-		compare = compareStep(res, record)
-		a, scores := newAdviser(ctx, dir, record, &f.job, f.prepared), decidingScores(res)
-		if a.typed != nil && failed {
-			learn = a.first(advice.DefaultRate(*a.typed))
-		}
-		if res.ModelChoice == nil && !a.choseItsNetwork() {
-			auto = a.first(advice.Auto(record, r.Data, scores))
-		}
-		if a.typed != nil {
-			longer = a.first(advice.MoreEffort(*a.typed, scores))
-		}
-		better = a.first(advice.Better(record, r.Data, scores, platform.Operand(dir)))
-		if advice.LacksImages(record, r.Data, scores) {
-			better = advice.MoreImages(res.Kind(), platform.Operand(dir))
-		}
-		if res.Advice == "" && !prepare.StartsFromTrained(record) { // no fold could hold those images out
-			folds = advice.Folds(record, r.Data, path, data.IsImported)
-		}
+	t := nextsteps.Training{
+		Name: res.Dir, Flags: &f.job, Prepared: f.prepared, Data: res.DataJSON, ChoseNetwork: res.ModelChoice != nil,
+		Scores: cmp.Or(res.Validation(), res.Test()), CrossValidation: res.CrossValidation,
+		Advice: res.Advice, Cautions: res.Cautions, HasThreshold: res.Decision != "",
 	}
-	for _, step := range []advice.Step{learn, compare, auto, longer, better, folds} {
-		if step.Args != nil {
-			next.Add(step.What, step.Args...)
-		}
-	}
-	if mistakes := advice.Mistakes(res.Kind(), platform.Operand(dir)); (res.TestExamples > 0 || res.CrossValidation != nil) && !slices.Equal(mistakes.Args, better.Args) {
-		next.Add(mistakes.What, mistakes.Args...)
-	}
-	if pooled := res.CrossValidation; pooled != nil && pooled.Suspects > 0 {
-		next.Add("review the labels that may be wrong", "job", "web", platform.Operand(dir))
-	}
-	predict := advice.Predict(res.Kind(), platform.Operand(dir))
-	next.Add(predict.What, predict.Args...)
-	canCalibrate := errRecipe == nil && scoring.HoldsOutEnoughToCalibrate(r.Data)
-	lostThreshold := slices.ContainsFunc(res.Cautions, func(c cautions.Caution) bool { return c.Kind == cautions.LostThreshold })
-	switch {
-	case lostThreshold: // its caution has the calibration that must come first
-	case failed || auto.Args != nil || longer.Args != nil || better.Args != nil:
-	case canCalibrate && !res.Kind().Has(target.Probabilities): // beside the folds, which calibrate only classifiers
-		next.Add("mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
-	case folds.Args != nil:
-	case res.Decision != "", res.CrossValidation != nil && res.CrossValidation.Temperature != 0:
-		next.Export(dir, dir, r.Data.Channels)
-	case canCalibrate:
-		next.Add("calibrate the probabilities, and mark out-of-distribution images", "model", "calibrate", platform.Operand(dir))
-	default:
-		next.Export(dir, dir, r.Data.Channels)
-	}
-}
-
-func decidingScores(res *train.Result) *api.Scores {
-	return cmp.Or(res.CrossValidation.Scores(), res.Validation(), res.Test())
-}
-
-// compareStep offers to compare a run with the run whose weights it started from. That needs test
-// images which have trained neither.
-func compareStep(res *train.Result, f job.File) advice.Step {
-	old, hasUnseen := f.Weights.From, res.TestExamples > 0 && !slices.ContainsFunc(res.Cautions, cautions.Caution.IsLeak)
-	if !hasUnseen || old == "" || !runs.Resumable(old) || f.Data.Dir == "" {
-		return advice.Step{}
-	}
-	return advice.Step{
-		What: "see what it has gained and lost against the earlier run",
-		Args: []string{"model", "compare", platform.Operand(nearby(old)), platform.Operand(res.Dir), "--data", f.Data.Dir},
-	}
-}
-
-// nearby returns a folder's path from the working directory, if it lies below that. It begins with
-// a dot, or --data could take it for the name of a built-in set.
-func nearby(dir string) string {
-	here, _ := os.Getwd() // without it, Rel fails
-	short, err := filepath.Rel(here, dir)
-	if err != nil || !filepath.IsAbs(dir) || !filepath.IsLocal(short) || short == "." {
-		return dir
-	}
-	return "." + string(filepath.Separator) + short
+	t.Print(ctx, out)
 }
 
 // timeRow has the time of the whole command, including the preparation of the data and the report.

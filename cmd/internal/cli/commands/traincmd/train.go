@@ -20,19 +20,17 @@ import (
 	"convoy/cmd/internal/cli/help"
 	"convoy/cmd/internal/cli/inputs"
 	"convoy/cmd/internal/cli/launcher"
+	"convoy/cmd/internal/cli/nextsteps"
 	"convoy/cmd/internal/cli/outfile"
 	"convoy/cmd/internal/cli/progress"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/formats/rundir"
 	"convoy/internal/prepare"
 	"convoy/internal/prepare/resolve"
-	"convoy/internal/runs"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failpoint"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/platform"
-	"convoy/internal/zoo"
-	"convoy/job"
 	"convoy/train"
 )
 
@@ -131,7 +129,7 @@ for one.`,
 	return c
 }
 
-// takeArgument reads `train FOLDER`. For an argument that is no data set, it names the flag that was probably meant.
+// takeArgument reads `train FOLDER`.
 func (f *trainFlags) takeArgument(args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -139,25 +137,7 @@ func (f *trainFlags) takeArgument(args []string) error {
 	if len(args) > 1 || args[0] == "" {
 		return fmt.Errorf("%d arguments: want one folder that holds all images, such as `coordinator train photos`, and flags for everything else", len(args))
 	}
-	if flag := flagMeantFor(args[0]); flag != "" {
-		return fmt.Errorf("%s needs its flag: %s", platform.Quote(args[0]), platform.Command(flag, args[0]))
-	}
-	return f.job.TakeFolder(args[0])
-}
-
-// flagMeantFor returns the flag of a run, a job file or a model, and "" for other arguments.
-func flagMeantFor(arg string) string {
-	_, isModel := zoo.Find(arg)
-	switch {
-	case runs.Resumable(arg):
-		return "--resume"
-	case runs.IsFolder(arg):
-	case inputs.IsJobFile(arg):
-		return "--job"
-	case isModel:
-		return "--model"
-	}
-	return ""
+	return f.job.TakeData(args[0])
 }
 
 // options checks the flags and variables that every kind of run has.
@@ -288,7 +268,7 @@ func (f *trainFlags) trainJob(ctx context.Context, o train.Options) (*train.Resu
 	show := o.Events
 	o.Events = func(e train.Event) {
 		if started, is := e.(train.Started); is {
-			_ = storeFlags(started.Dir, &f.job) // without them, advice takes its flags from the job file
+			_ = nextsteps.StoreFlags(started.Dir, &f.job) // without them, advice takes its flags from the job file
 		}
 		show(e)
 	}
@@ -302,16 +282,9 @@ func (f *trainFlags) trainSweep(ctx context.Context, o train.Options) (*train.Sw
 	case f.resume != "":
 		return train.ResumeSweep(ctx, f.resume, o)
 	}
-	sweep, err := f.readSweep()
+	sweep, err := f.job.ReadSweep(f.sweep)
 	if err != nil {
 		return nil, err
 	}
 	return train.Sweep(ctx, sweep, o)
-}
-
-func (f *trainFlags) readSweep() (job.Sweep, error) {
-	if f.job.File != "" {
-		return job.Sweep{}, failure.Usagef("the file of --sweep has the job's settings too: leave out --job")
-	}
-	return prepare.ReadSweepFile(f.sweep, f.job.Overrides())
 }

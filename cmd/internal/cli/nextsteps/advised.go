@@ -1,4 +1,4 @@
-package traincmd
+package nextsteps
 
 import (
 	"cmp"
@@ -25,6 +25,7 @@ import (
 
 // An adviser writes the commands that train the job of a finished run with a change.
 type adviser struct {
+	command   []string // the words before the flags, such as train
 	record    job.File // the run's job.yaml
 	precedent resolve.ReferenceJob
 	flags     *inputs.Job // the user's; empty if they are unknown
@@ -33,12 +34,12 @@ type adviser struct {
 	typed *job.File
 }
 
-// newAdviser returns the adviser of the run in dir. prepared is the zero value if the run was resumed.
-func newAdviser(ctx context.Context, dir string, record job.File, flags *inputs.Job, prepared resolve.ReferenceJob) adviser {
-	a := adviser{record: record, precedent: prepared, flags: chosenFlags(flags)}
-	if prepared.ResolvedFile.Model == "" {
-		a.precedent.ResolvedFile, a.flags = record, storedFlags(filepath.Join(dir, rundir.JobFile))
-		if m, err := runs.Open(dir).Manifest(ctx); err == nil && m != nil { // without it, no job resolves
+// newAdviser returns the adviser of a training whose resolved job file is record.
+func newAdviser(ctx context.Context, t Training, record job.File) adviser {
+	a := adviser{command: t.command(), record: record, precedent: t.Prepared, flags: chosenFlags(t.Flags)}
+	if t.Prepared.ResolvedFile.Model == "" {
+		a.precedent.ResolvedFile, a.flags = record, storedFlags(filepath.Join(t.Name, rundir.JobFile))
+		if m, err := runs.Open(t.Name).Manifest(ctx); err == nil && m != nil { // without it, no job resolves
 			a.precedent.Manifest = *m
 		}
 	}
@@ -60,7 +61,7 @@ func (a adviser) first(changes []advice.Change) advice.Step {
 		if keys := a.leftOut(c); len(keys) > 0 {
 			c.What += " (without your " + strings.Join(keys, ", ") + ", which would not suit that job)"
 		}
-		return advice.Step{What: c.What, Args: append([]string{"train"}, a.withFolderArgument(args)...)}
+		return advice.Step{What: c.What, Args: slices.Concat(a.command, a.withFolderArgument(args))}
 	}
 	return advice.Step{}
 }
@@ -75,7 +76,7 @@ func (a adviser) withFolderArgument(args []string) []string {
 		}
 	}
 	i := slices.Index(args, "--data")
-	if i < 0 || slices.Contains(args, "--data-dir") || flagMeantFor(args[i+1]) != "" {
+	if i < 0 || slices.Contains(args, "--data-dir") || inputs.FlagMeantFor(args[i+1]) != "" {
 		return args
 	}
 	return slices.Concat([]string{platform.Operand(args[i+1])}, args[:i], args[i+2:])

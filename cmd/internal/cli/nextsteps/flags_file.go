@@ -1,4 +1,4 @@
-package traincmd
+package nextsteps
 
 import (
 	"os"
@@ -26,8 +26,8 @@ type flagsFile struct {
 	JobFile string `json:"job_file_digest"`
 }
 
-// storeFlags writes the flags of a new run into its folder.
-func storeFlags(dir string, flags *inputs.Job) error {
+// StoreFlags writes the flags of a new run into its folder.
+func StoreFlags(dir string, flags *inputs.Job) error {
 	here, err := os.Getwd()
 	if err != nil {
 		return err
