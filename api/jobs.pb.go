@@ -1177,9 +1177,10 @@ func (x *ReplicaStatus) GetPage() *WebPage {
 // WebPage says where a coordinator serves the page for browsers.
 type WebPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`                 // ends in a slash
-	Local         bool                   `protobuf:"varint,2,opt,name=local,proto3" json:"local,omitempty"`            // the URL works only on the coordinator's machine
-	Fingerprint   string                 `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // SHA-256 of its certificate, if that is self-signed
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`                                  // ends in a slash
+	Local         bool                   `protobuf:"varint,2,opt,name=local,proto3" json:"local,omitempty"`                             // the URL works only on the coordinator's machine
+	Fingerprint   string                 `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`                  // SHA-256 of its certificate, if that is self-signed
+	NeedsToken    bool                   `protobuf:"varint,4,opt,name=needs_token,json=needsToken,proto3" json:"needs_token,omitempty"` // the URL is refused without the token that `job web --link` appends
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,6 +1234,13 @@ func (x *WebPage) GetFingerprint() string {
 		return x.Fingerprint
 	}
 	return ""
+}
+
+func (x *WebPage) GetNeedsToken() bool {
+	if x != nil {
+		return x.NeedsToken
+	}
+	return false
 }
 
 type WorkerStatus struct {
@@ -3300,11 +3308,13 @@ const file_jobs_proto_rawDesc = "" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x14\n" +
 	"\x05stage\x18\t \x01(\tR\x05stage\x12\x18\n" +
 	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
-	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\"S\n" +
+	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\"t\n" +
 	"\aWebPage\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xee\x03\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x1f\n" +
+	"\vneeds_token\x18\x04 \x01(\bR\n" +
+	"needsToken\"\xee\x03\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +

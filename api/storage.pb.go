@@ -458,8 +458,18 @@ type SetUsage struct {
 	Place             string                 `protobuf:"bytes,15,opt,name=place,proto3" json:"place,omitempty"`            // where it lies, if the coordinators do not store it; bytes then has no shards
 	Unlabelled        uint32                 `protobuf:"varint,16,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"` // among examples
 	Target            string                 `protobuf:"bytes,17,opt,name=target,proto3" json:"target,omitempty"`          // as in the manifest: empty for one class, "several" or "numbers"
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Each job stores a data set with its own splits, so one name can have several entries with the same images.
+	TestExamples uint32 `protobuf:"varint,18,opt,name=test_examples,json=testExamples,proto3" json:"test_examples,omitempty"`
+	// The number of folds of the cross-validation for which the set is stored, or 0.
+	Folds uint32 `protobuf:"varint,19,opt,name=folds,proto3" json:"folds,omitempty"`
+	// How many of 10,000 training examples were set aside for validation, or 0.
+	ValidationShare uint32 `protobuf:"varint,20,opt,name=validation_share,json=validationShare,proto3" json:"validation_share,omitempty"`
+	// True for the copy of another data set on which one fold of a cross-validation trains.
+	FoldCopy bool `protobuf:"varint,21,opt,name=fold_copy,json=foldCopy,proto3" json:"fold_copy,omitempty"`
+	// True if the caller may not read the set, and so cannot train on it without uploading it.
+	Unreadable    bool `protobuf:"varint,22,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetUsage) Reset() {
@@ -609,6 +619,41 @@ func (x *SetUsage) GetTarget() string {
 		return x.Target
 	}
 	return ""
+}
+
+func (x *SetUsage) GetTestExamples() uint32 {
+	if x != nil {
+		return x.TestExamples
+	}
+	return 0
+}
+
+func (x *SetUsage) GetFolds() uint32 {
+	if x != nil {
+		return x.Folds
+	}
+	return 0
+}
+
+func (x *SetUsage) GetValidationShare() uint32 {
+	if x != nil {
+		return x.ValidationShare
+	}
+	return 0
+}
+
+func (x *SetUsage) GetFoldCopy() bool {
+	if x != nil {
+		return x.FoldCopy
+	}
+	return false
+}
+
+func (x *SetUsage) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
 }
 
 // SetChange counts images, whatever their labels and splits.
@@ -1195,7 +1240,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\x97\x04\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xba\x05\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1216,7 +1261,14 @@ const file_storage_proto_rawDesc = "" +
 	"\n" +
 	"unlabelled\x18\x10 \x01(\rR\n" +
 	"unlabelled\x12\x16\n" +
-	"\x06target\x18\x11 \x01(\tR\x06target\";\n" +
+	"\x06target\x18\x11 \x01(\tR\x06target\x12#\n" +
+	"\rtest_examples\x18\x12 \x01(\rR\ftestExamples\x12\x14\n" +
+	"\x05folds\x18\x13 \x01(\rR\x05folds\x12)\n" +
+	"\x10validation_share\x18\x14 \x01(\rR\x0fvalidationShare\x12\x1b\n" +
+	"\tfold_copy\x18\x15 \x01(\bR\bfoldCopy\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x16 \x01(\bR\n" +
+	"unreadable\";\n" +
 	"\tSetChange\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\rR\x05added\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\rR\aremoved\"g\n" +

@@ -84,6 +84,7 @@ func (s *storageService) buildInventory() *storageInventory {
 		set.OwnBytes = v.exclusiveBytes(set)
 	}
 	v.linkDatasetVersions()
+	v.markFoldCopies()
 	v.jobs = make([]jobDiskUsage, 0, len(records))
 	for _, r := range records {
 		v.addJob(r, fsm.IsJobDeletable(r), fsm.ParentJobOfFold(r.Submit.Job))
@@ -102,6 +103,7 @@ func (v *storageInventory) addDataset(manifest string, dataset control.DatasetIn
 		stored.Kind, stored.Target = api.SetKind_SET_KIND_DATA, m.Target
 		stored.SeveralLabels = m.Target == job.TargetSeveral
 		stored.Examples, stored.Unlabelled = uint32(m.Train+m.Val+m.Test), uint32(m.Unlabelled)
+		stored.TestExamples, stored.Folds, stored.ValidationShare = uint32(m.Test), uint32(m.Folds), uint32(m.ForRecipe().ValShare)
 	}
 	stored.Place = dataset.ExternalLocation
 	if dataset.ExternalLocation != "" {
@@ -227,6 +229,10 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 	if req.GetSets() {
 		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.datasetsByDigest)), v.blobCount, v.totalDatasetBytes
 		reply.Sets = lists.Map(paginateDiskUsage(v.datasetsLargestFirst(), req), func(set datasetDiskUsage) *api.SetUsage { return set.SetUsage })
+		readable := s.datasetReadFilter(ctx)
+		for _, set := range reply.Sets {
+			set.Unreadable = !readable(set.Manifest)
+		}
 		if req.GetCompare() {
 			s.fillDatasetVersionDiffs(ctx, reply.Sets)
 		}

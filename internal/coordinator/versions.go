@@ -28,6 +28,20 @@ func (v *storageInventory) linkDatasetVersions() {
 	}
 }
 
+// markFoldCopies marks the datasets that cross-validations have made for their folds. It goes by their names,
+// because a copy can outlast the job of its fold.
+func (v *storageInventory) markFoldCopies() {
+	names := map[string]bool{}
+	for _, set := range v.datasetsByDigest {
+		for fold := range int(set.Folds) {
+			names[core.FoldName(set.Name, fold)] = true
+		}
+	}
+	for _, set := range v.datasetsByDigest {
+		set.FoldCopy = names[set.Name]
+	}
+}
+
 // datasetVersionDiffTimeout limits how long one Usage call spends comparing the versions of datasets. Shards
 // that an older release stored must be indexed first, which can be slow. The next call continues that
 // indexing.

@@ -241,7 +241,7 @@ func (o Opener) withoutFolder(ctx context.Context, f *job.File) (*data.Set, erro
 		return data.Digits(), nil
 	}
 	if o.ClusterData {
-		held, err := o.heldSets(ctx, name)
+		held, err := o.heldSets(ctx, f.Data)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()

@@ -21,8 +21,12 @@ func (o Opener) inFolds(ctx context.Context, f *job.File, set *data.Set) (*data.
 	m := set.Manifest
 	switch {
 	case f.Data.Folds == 0 && m.Test == 0 && m.Folds > 0:
-		err := f.Errorf("data.folds", "data set %q is stored for a cross-validation, and has no test split: add --folds %d, or name its folder", m.Name, m.Folds)
-		return nil, failure.Usage(errors.Join(err, set.Close()))
+		defer o.endProgress()
+		tested, err := core.WithTestForFolds(ctx, set, o.progress())
+		if err != nil {
+			return nil, cmp.Or(ctx.Err(), failure.Usage(f.Errorf("data.folds", "%w", err)))
+		}
+		return tested, nil
 	case f.Data.Folds == 0 && m.Folds > 0: // the cluster has it from another job
 		without := *set
 		without.Manifest.Folds, without.Manifest.FoldOf, without.Manifest.GroupOf = 0, nil, nil

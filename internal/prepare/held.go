@@ -3,8 +3,6 @@ package prepare
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"convoy/api"
 	"convoy/client"
@@ -12,65 +10,21 @@ import (
 	"convoy/digest"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
-	"convoy/internal/lists"
 	"convoy/internal/notice"
 	"convoy/internal/system/failure"
 	"convoy/internal/text"
 	"convoy/job"
 )
 
-const (
-	leastDigits = 8        // of a digest that names a set, as in `data delete`
-	heldBytes   = 64 << 20 // of a cluster's set in memory
-)
+const heldBytes = 64 << 20 // of a cluster's set in memory
 
-// heldSets returns the cluster's data sets that have this name, or a digest that begins with it.
-func (o Opener) heldSets(ctx context.Context, name string) (found []*api.SetUsage, err error) {
-	name = normalName(name)
-	err = o.Cluster(func(cl *client.Client) error {
-		for request := (&api.UsageRequest{Sets: true}); ; {
-			page, err := cl.Usage(ctx, request)
-			for _, s := range page.GetSets() {
-				byDigest := len(name) >= leastDigits && strings.HasPrefix(s.Manifest, name)
-				if s.Name != "" && !s.IsBlob() && (s.Name == name || byDigest) {
-					found = append(found, s)
-				}
-			}
-			request.Offset += uint32(len(page.GetSets()))
-			if len(page.GetSets()) == 0 || request.Offset >= page.GetCount() {
-				return err
-			}
-		}
+// heldSets returns the cluster's data sets that a job's data keys can mean.
+func (o Opener) heldSets(ctx context.Context, d job.Source) (all HeldSets, err error) {
+	err = o.Cluster(func(cl *client.Client) (err error) {
+		all, err = ListHeldSets(ctx, cl)
+		return err
 	})
-	// A student's job must not make the name of its labelled set ambiguous.
-	if labelled := slices.DeleteFunc(slices.Clone(found), func(s *api.SetUsage) bool { return s.Unlabelled > 0 }); len(labelled) > 0 {
-		found = labelled
-	}
-	if err != nil || len(found) < 2 {
-		return found, err
-	}
-	return o.withoutRedivided(ctx, found)
-}
-
-// withoutRedivided drops each set that a job has made from another one by holding out a validation split, as every
-// sweep does. Such a job must not make the name of the original ambiguous.
-func (o Opener) withoutRedivided(ctx context.Context, sets []*api.SetUsage) (_ []*api.SetUsage, err error) {
-	manifests := make(map[*api.SetUsage]data.Manifest, len(sets))
-	for _, s := range sets {
-		if manifests[s], err = viaCluster(o.Cluster).Manifest(ctx, job.Data{Manifest: s.Manifest}); err != nil {
-			return nil, err
-		}
-	}
-	testShards := func(m data.Manifest) []core.Shard {
-		return lists.Where(m.Shards, func(s core.Shard) bool { return s.Split == data.Test })
-	}
-	return lists.Where(sets, func(s *api.SetUsage) bool {
-		m := manifests[s]
-		return m.ValAside == nil || !slices.ContainsFunc(sets, func(other *api.SetUsage) bool {
-			original := manifests[other]
-			return original.Val == 0 && original.Train == m.Train+m.Val && slices.Equal(testShards(original), testShards(m))
-		})
-	}), nil
+	return all.Meant(d), err
 }
 
 // openHeld opens the only one of the sets that f can mean, and stores its name in f. It does not choose

@@ -55,7 +55,7 @@ func (o Opener) isTeachingSet(ctx context.Context, f job.File) (bool, error) {
 	case !o.ClusterData:
 		return false, f.Errorf("data.name", "%w", o.unknownData(name, ""))
 	case isDigestPrefix(name):
-		held, _ := o.heldSets(ctx, name) // opening the set reports the error
+		held, _ := o.heldSets(ctx, job.Source{Name: name}) // opening the set reports the error
 		return len(held) == 1 && jobfacts.IsTeachingSet(held[0].Name), nil
 	}
 	return false, nil

@@ -152,7 +152,7 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	sets := make([]*Set, s.Manifest.Folds)
 	for fold := range sets {
 		m, d := s.Manifest, split.Divider{Files: files, Groupings: s.groupings, Rules: s.rules}
-		m.Name = fmt.Sprintf("%.55s-fold-%d", m.Name, fold+1)
+		m.Name = FoldName(m.Name, fold)
 		m.Folds, m.FoldOf, m.GroupOf, m.Fitted, m.Validation, m.Unlabelled, m.TrainAll = 0, nil, nil, "", nil, 0, false
 		split.HoldOut(&d.Files, s.Manifest.FoldOf, fold)
 		made, err := newSharder(ctx, m, d, p)
@@ -168,6 +168,9 @@ func FoldSets(ctx context.Context, s *Set, p Progress) ([]*Set, error) {
 	}
 	return sets, nil
 }
+
+// FoldName returns the name that FoldSets gives a fold of the set with this name. Folds count from 0.
+func FoldName(name string, fold int) string { return fmt.Sprintf("%.55s-fold-%d", name, fold+1) }
 
 // FoldManifest describes a set that has only some training examples of s, which have these labels. It has the
 // scales that FoldSets gives such a set.

@@ -130,13 +130,16 @@ func MissingPinnedWeights(f job.File) error {
 		"or call train.Prepare in Go; to train from scratch, set `pretrained: false` in the group model", f.Model)
 }
 
+// ErrOtherWeights says that a job has changed since its weights were loaded.
+var ErrOtherWeights = errors.New("model.loaded belongs to other weights, data, inputs or layers")
+
 // CheckWeightsLoaded checks that the client has loaded the pretrained weights, the teacher and the whitening kernels that
 // a resolved job needs. A coordinator cannot load them, because it never reads paths that clients name.
 func CheckWeightsLoaded(f job.File, r job.Recipe) error {
 	const remedy = "submit the job with `coordinator job submit`, or call weights.Load in Go"
 	switch {
 	case f.Weights.Loaded != job.Loaded{} && f.Weights.Loaded.For != r.LoadedFor():
-		return f.Errorf("model.loaded", "model.loaded belongs to other weights, data, inputs or layers: %s", remedy)
+		return f.Errorf("model.loaded", "%w: %s", ErrOtherWeights, remedy)
 	case f.Teacher.From != "" && !r.Taught():
 		return f.Errorf("teacher.from", "the job came without its teacher, which the client must read: submit the job with `coordinator job submit`")
 	case r.Stored() != job.Start{}:

@@ -130,6 +130,7 @@ func printStored(w io.Writer, jobs []*api.JobUsage, sets []*api.SetUsage) error 
 	for _, s := range sets {
 		name := text.If(!s.IsBlob(), s.Name)
 		kind := kinds[s.Kind] + cmp.Or(text.If(s.SeveralLabels, ", several labels"), text.If(s.Target != "", ", "+printable.Text(s.Target))) + text.If(s.Unlabelled > 0, fmt.Sprintf(", %d unlabelled", s.Unlabelled))
+		kind += text.If(s.Folds > 0, fmt.Sprintf(", %d folds", s.Folds)) + text.If(s.ValidationShare > 0, ", validation") + text.If(s.FoldCopy, ", one fold")
 		setRows = append(setRows, []string{
 			name, text.Short(s.Manifest), kind, host.Bytes(s.Bytes), host.Bytes(s.OwnBytes), fmt.Sprint(s.Jobs), cli.TimeCell(w, s.UsedUnixNanos), s.NeededBy,
 		})
