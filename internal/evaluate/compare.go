@@ -55,7 +55,7 @@ func (e Evaluator) Compare(ctx context.Context, older, newer Model, from job.Sou
 	opener, named := e.Opener.LikeBoth(ctx, older.Run, newer.Run), from.Name != "" || from.Dir != ""
 	if !named {
 		hasFolds := older.Network.Recipe.CrossValidates() || newer.Network.Recipe.CrossValidates()
-		if from.Dir = opener.Folder(); from.Dir == "" || !hasFolds && !DifferInCorrections(older.inItsRun().status(ctx), newer.inItsRun().status(ctx)) {
+		if from.Dir = opener.Folder(); from.Dir == "" || !NeedFolder(hasFolds, older.inItsRun().status(ctx), newer.inItsRun().status(ctx)) {
 			return e.CompareRuns(ctx, older, newer)
 		}
 	}

@@ -1,6 +1,7 @@
 package evaluate
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -31,11 +32,13 @@ func WhyNotPaired(older, newer *api.JobStatus) string {
 	return ""
 }
 
-// DifferInCorrections reports whether two jobs have read one folder, but hold out other labels because they applied
-// other corrections. Only that folder can then pair their images. Each status may be nil.
-func DifferInCorrections(older, newer *api.JobStatus) bool {
+// NeedFolder reports whether Compare pairs the images of two jobs by their folder, if it is given no images. It does so
+// if either job has folds, or if both have read one folder but hold out other labels, because they applied other
+// corrections. Each status may be nil.
+func NeedFolder(hasFolds bool, older, newer *api.JobStatus) bool {
 	a, b := cautions.FactsOfJob(older).Source(), cautions.FactsOfJob(newer).Source()
-	return a.Dir != "" && a.Dir == b.Dir && a.Corrected != b.Corrected && !runs.SameExamples(older, newer)
+	differInCorrections := a.Dir == b.Dir && a.Corrected != b.Corrected && !runs.SameExamples(older, newer)
+	return cmp.Or(a.Dir, b.Dir) != "" && (hasFolds || differInCorrections)
 }
 
 // CompareRuns compares the models of two runs that have held out the same images. It scores them by the labels that the

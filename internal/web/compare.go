@@ -1,6 +1,8 @@
 package web
 
 import (
+	"slices"
+
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
@@ -16,6 +18,8 @@ type comparison struct {
 	Settings []query.Key // that differ
 	Note     string      // why the results may not be comparable
 	Paired   *pairedView
+
+	Corrected bool // the data set of some job has a table of corrections
 }
 
 func (v *visit) compare(ids []string) view {
@@ -32,6 +36,7 @@ func (v *visit) compare(ids []string) view {
 		return v.blank()
 	}
 	c := comparison{visit: v, Curves: v.comparedCurves(lists.Map(runsOf(jobs...), v.withRates)), Settings: query.Differing(jobs)}
+	c.Corrected = slices.ContainsFunc(jobs, func(j *api.JobStatus) bool { return v.correctionsVersion(j) != "" })
 	if digested := v.withExampleDigests(jobs); digested != nil {
 		c.Note, c.Paired = runs.DataDiffers(digested), v.paired(digested)
 	}

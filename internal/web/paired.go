@@ -11,6 +11,8 @@ import (
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/evaluate/scoring"
+	"convoy/internal/formats/rundir"
+	"convoy/internal/lists"
 	"convoy/internal/runs"
 	"convoy/internal/system/platform"
 	"convoy/job"
@@ -22,7 +24,8 @@ type pairedView struct {
 	Old, New *api.JobStatus
 	Test     *pairedTest
 	Note     string // why it may be missing
-	ByFolder bool   // only the data set's folder can pair the jobs' held-out answers
+	ByFolder bool   // the command pairs the jobs' held-out answers by the data set's folder
+	Stored   bool   // the page may not read that folder, nor its corrections
 }
 
 // pairedTest has the texts of an evaluate.Comparison, which also holds both models.
@@ -62,12 +65,17 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	}
 	p := &pairedView{Old: older, New: newer}
 	why := evaluate.WhyNotPaired(older, newer)
-	bothHaveFolds := run{JobStatus: older}.CrossValidates() && run{JobStatus: newer}.CrossValidates()
-	p.ByFolder = why != "" && (bothHaveFolds || evaluate.DifferInCorrections(older, newer))
-	if why != "" && !(p.ByFolder && v.page.Local) {
+	withFolds := lists.Where(jobs, func(j *api.JobStatus) bool { return run{JobStatus: j}.CrossValidates() })
+	p.ByFolder = evaluate.NeedFolder(len(withFolds) > 0, older, newer)
+	p.Stored = !v.page.Local && cautions.FactsOfJob(newer).Source().Dir != ""
+	finished := older.Phase == api.Phase_PHASE_FINISHED && newer.Phase == api.Phase_PHASE_FINISHED
+	if why != "" && !(p.ByFolder && v.page.Local && finished) {
 		p.Note = "There is no paired test, because " + why + "."
-	} else if p.ByFolder && bothHaveFolds || dataOf(older).Untested() {
-		p.Note = cmp.Or(v.withoutHeldOut(older), v.withoutHeldOut(newer))
+	}
+	for _, j := range jobs {
+		if p.ByFolder && v.page.Local && slices.Contains(withFolds, j) || dataOf(j).Untested() {
+			p.Note = cmp.Or(p.Note, v.withoutHeldOut(j))
+		}
 	}
 	if p.Note != "" {
 		return p
@@ -75,7 +83,11 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	var err error
 	corrections := [2]string{v.correctionsVersion(older), v.correctionsVersion(newer)}
 	p.Test, err = v.page.pairs.get(v.ctx, identity(older)+"\n"+identity(newer), corrections, func(ctx context.Context, _ *pairedTest) (*pairedTest, time.Duration, error) {
+		began := time.Now()
 		test, err := v.page.painter.compare(ctx, v.page.reader, *p, v.page.Local)
+		if p.ByFolder && v.page.Local { // nothing tells of photos that move between its classes
+			return test, min(lifeOf(err), seldom+restFactor*time.Since(began)), err
+		}
 		return test, lifeOf(err), err
 	})
 	if _, pending := errors.AsType[pendingError](err); pending || errors.Is(err, errResting) {
@@ -86,8 +98,8 @@ func (v *visit) paired(jobs []*api.JobStatus) *pairedView {
 	return p
 }
 
-// compare holds both models at once, and takes a sample of the images if they would compute too long. It reads the
-// folders of the jobs' data sets only if they are local.
+// compare holds both models at once, and takes a sample of the images if they would compute too long. For local runs
+// whose folder exists, it makes the same call as `model compare`. Otherwise it reads no images but the stored ones.
 func (p *painter) compare(ctx context.Context, from runs.Reader, pair pairedView, local bool) (test *pairedTest, err error) {
 	older, newer := pair.Old, pair.New
 	if err := p.checkSize(older); err != nil {
@@ -95,8 +107,8 @@ func (p *painter) compare(ctx context.Context, from runs.Reader, pair pairedView
 	}
 	ofOld, ofNew := runs.Only(ctx, from, older.Job), runs.Only(ctx, from, newer.Job)
 	err = p.work(ctx, ofNew, newer, &p.examinationsPaid, false, func() error {
-		network, err := fetchCheckpoint(ctx, ofOld, older.Job, false)
-		if err != nil {
+		var other download
+		if err := other.renew(ctx, ofOld, older, false); err != nil {
 			return err
 		}
 		e := evaluate.Evaluator{Pool: kernels.NewPool(atRest.threads), AtOnce: scoring.SamplesAtOnce, MaxImages: atRest.examplesFor}
@@ -104,14 +116,15 @@ func (p *painter) compare(ctx context.Context, from runs.Reader, pair pairedView
 		if !local {
 			e.Reading.Layout.Corrections = job.TableNone
 		}
-		a := evaluate.Model{Network: network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)}
+		a := evaluate.Model{Network: other.model.Network, Name: older.Job, Run: runs.RunOf(ctx, ofOld, older)}
 		b := evaluate.Model{Network: p.loaded.model.Network, Name: newer.Job, Run: runs.RunOf(ctx, ofNew, newer)}
-		var r *evaluate.Comparison
-		if pair.ByFolder {
-			r, err = e.Compare(ctx, a, b, job.Source{})
-		} else {
-			r, err = e.CompareRuns(ctx, a, b)
+		compare := e.CompareRuns
+		if local && rundir.Exists(e.Opener.LikeBoth(ctx, a.Run, b.Run).Folder()) {
+			compare = func(ctx context.Context, a, b evaluate.Model) (*evaluate.Comparison, error) {
+				return e.Compare(ctx, a, b, job.Source{})
+			}
 		}
+		r, err := compare(ctx, a, b)
 		if err != nil {
 			return err
 		}
