@@ -223,6 +223,7 @@ func (f Flags) invite(ctx context.Context, cl *client.Client, address string, ou
 		}
 		fmt.Fprintf(&text, "\n%s\n  %s\n", i.what, line)
 	}
+	text.WriteString("\nTo watch and submit jobs in the web UI, run after a login:\n  coordinator job web\n")
 	_, err = fmt.Fprintln(layout.Raw(out), text.String()) // a wrapped line could not be pasted
 	return err
 }

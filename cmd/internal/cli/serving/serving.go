@@ -202,7 +202,9 @@ func (f Flags) Run(ctx context.Context, cfg coordinator.Config, out io.Writer) (
 		return err
 	}
 	defer page.Close()
-	cfg.Page = page.Page()
+	if cfg.Page = page.Page(); cfg.Page != nil {
+		cfg.Page.NeedsToken = cfg.Keys != nil
+	}
 	stopProbes, err := f.probes.Serve(f.security, cfg.Metrics.HTTPHandler(), cli.LogURL(cfg.Log.With(zap.String("replica", cfg.ID))))
 	if err != nil {
 		return err

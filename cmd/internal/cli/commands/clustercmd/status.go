@@ -56,7 +56,7 @@ func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
 			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), yesNo(r.GetReachable()), yesNo(r.GetNats()),
-			r.GetJob(), heldStep(r.GetJob(), r.GetStep()), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+			r.GetJob(), heldStep(r.GetJob(), r.GetStep()), r.GetRelease(), pageCell(r.GetPage()), r.GetProblem(),
 		})
 	}
 	out.Table(layout.Table{Wrapped: []string{"PROBLEM"}, Second: "JOB"}, rows)
@@ -92,6 +92,14 @@ func conditionRows(workers []*api.WorkerStatus) [][]string {
 		}
 	}
 	return rows
+}
+
+// pageCell returns the URL of a coordinator's web UI, or the command that prints a link if the URL alone is refused.
+func pageCell(page *api.WebPage) string {
+	if page.GetNeedsToken() {
+		return "see `job web --link`"
+	}
+	return page.GetUrl()
 }
 
 // heldStep returns the step of the state that a process holds, "" if it has no job.

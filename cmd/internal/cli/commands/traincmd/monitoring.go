@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
+	"convoy/api"
 	"convoy/client"
 	"convoy/cmd/internal/cli"
 	"convoy/cmd/internal/cli/follow"
@@ -192,7 +194,7 @@ func (m *monitoring) show(event train.Event) {
 			finish(last)
 		}
 	case train.Step:
-		_ = m.steps.Show(e.Status)
+		_ = m.steps.Show(m.withLocalAdvice(e.Status))
 	case train.SweepStarted:
 		m.begin(e.Dir)
 		m.folders = map[string]string{e.Record.GetSweep(): filepath.Clean(e.Dir)}
@@ -207,6 +209,17 @@ func (m *monitoring) show(event train.Event) {
 	case train.TrialEnded:
 		m.trials.Ended(e.Number, e.Trial)
 	}
+}
+
+// withLocalAdvice replaces the reason of a paused job, which names a command for a cluster.
+func (m *monitoring) withLocalAdvice(s *api.JobStatus) *api.JobStatus {
+	if s.GetPhase() != api.Phase_PHASE_PAUSED {
+		return s
+	}
+	s = proto.CloneOf(s)
+	s.Reason = fmt.Sprintf("paused: %spress Ctrl-C and continue later with `%s`",
+		text.If(m.web || m.http.Fixed(), "press Resume on the page, or "), platform.Coordinator("train", "--resume", m.dir))
+	return s
 }
 
 // printEstimate prints the estimated duration, if there is one.
