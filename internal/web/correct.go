@@ -46,34 +46,61 @@ func (v *visit) decide() error {
 	} else if e.file == "" {
 		return errUnnamed
 	}
-	var change func(*corrections.Table)
-	switch decision := v.Query.Get("decision"); decision {
-	case "label":
-		names, err := classesNamed(v.Query["class"], e.set.Manifest)
-		if err != nil {
-			return err
-		}
-		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Labels: names}, set.basis(t, e)) }
-	case "exclude":
-		change = func(t *corrections.Table) { t.Put(e.file, corrections.Correction{Exclude: true}, set.basis(t, e)) }
-	case "undo":
-		change = func(t *corrections.Table) { set.undo(t, e.file) }
-	default:
-		return refusal(codes.InvalidArgument, "the decision is %.40q: want label, exclude or undo", decision)
+	chosen, err := v.chosenCorrection(e.set.Manifest)
+	if err != nil {
+		return err
 	}
 	files, err := filesOf(e.set)
 	if err != nil {
 		return err
 	}
-	err = set.place.Update(func(t *corrections.Table) error {
+	if chosen != nil && formats.PhotoIsGone(v.ctx, set.Dir, e.file, files) {
+		return errMoved
+	}
+	err = v.page.undo.update(set.place, e.file, func(t *corrections.Table, steps []undoStep) ([]undoStep, error) {
 		_, _, err := t.Follow(v.ctx, files, formats.PhotoFiles(set.Dir))
-		change(t)
-		return cmp.Or(err, e.set.Err())
+		if n := len(steps); n > 0 && !sameDecision(steps[n-1].after, rowOf(t, e.file)) { // another program has decided since
+			steps = nil
+		}
+		if chosen == nil {
+			steps = set.undo(t, e.file, steps)
+		} else {
+			steps = set.put(t, e, *chosen, steps)
+		}
+		return steps, cmp.Or(err, e.set.Err())
 	})
 	if err != nil {
 		return refusal(codes.FailedPrecondition, "%v", err)
 	}
 	return nil
+}
+
+var errMoved = refusal(codes.FailedPrecondition, "the photo has been moved, renamed or deleted since this run, so the next run would not find it: "+
+	"put it back, or train again and decide in that run")
+
+// chosenCorrection returns the decision in the query, or nil for an undo.
+func (v *visit) chosenCorrection(m data.Manifest) (*corrections.Correction, error) {
+	switch decision := v.Query.Get("decision"); decision {
+	case "label":
+		names, err := classesNamed(v.Query["class"], m)
+		return &corrections.Correction{Labels: names}, err
+	case "exclude":
+		return &corrections.Correction{Exclude: true}, nil
+	case "undo":
+		return nil, nil
+	default:
+		return nil, refusal(codes.InvalidArgument, "the decision is %.40q: want label, exclude or undo", decision)
+	}
+}
+
+// put writes a decision, and adds it to the example's steps unless it repeats the last one.
+func (c correctable) put(t *corrections.Table, e example, chosen corrections.Correction, steps []undoStep) []undoStep {
+	before := rowOf(t, e.file)
+	t.Put(e.file, chosen, c.basis(t, e))
+	if after := rowOf(t, e.file); !sameDecision(before, after) {
+		return append(slices.Clip(steps), undoStep{before, after})
+	}
+	return steps
 }
 
 // basis returns what a decision about an example rests on. If the run has corrected its label, only its row
@@ -88,15 +115,22 @@ func (c correctable) basis(t *corrections.Table, e example) corrections.Basis {
 	return b
 }
 
-// undo takes one step back. If the run was trained with a correction of the image, a later decision
-// gives way to that correction, and only a further undo removes the row.
-func (c correctable) undo(t *corrections.Table, file string) {
-	now, decided := t.Of(file)
-	if earlier, had := c.applied.Of(file); had && decided && !now.Equal(earlier) {
-		t.Put(file, earlier, now.Basis)
-	} else {
-		t.Remove(file)
+// undo reverts the last of a photo's steps, and returns the others. A decision that this page has not made gives way
+// to the correction with which the run was trained, and only a further undo removes the row.
+func (c correctable) undo(t *corrections.Table, file string, steps []undoStep) []undoStep {
+	now := rowOf(t, file)
+	var restored *corrections.Row
+	if earlier, had := c.applied.Of(file); len(steps) > 0 {
+		restored, steps = steps[len(steps)-1].before, steps[:len(steps)-1]
+	} else if had && now != nil && !now.Equal(earlier) {
+		restored = &corrections.Row{Correction: earlier, Basis: now.Basis}
 	}
+	if restored == nil {
+		t.Remove(file)
+	} else {
+		t.Put(file, restored.Correction, restored.Basis)
+	}
+	return steps
 }
 
 // classesNamed returns the names of the classes with some numbers, in the set's order.

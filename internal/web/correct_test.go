@@ -160,6 +160,7 @@ func TestCorrections(t *testing.T) {
 		"decisions": testDecisions, "an earlier correction": testUndoOfAnEarlierCorrection, "permissions": testPermissions,
 		"bad requests": testBadRequests, "other sets": testOtherSets, "failures": testFailedWrites,
 		"writers": testConcurrentWriters, "enlarging": testEnlarging, "a renamed photo": testRenamedPhoto,
+		"undo after an edit": testUndoAfterAnEdit, "moved photos": testMovedPhotos,
 	} {
 		t.Run(name, func(t *testing.T) {
 			run.t = t
@@ -186,17 +187,44 @@ func testDecisions(r localRun) {
 		expect(r.t, p, r.get("/suspects?"), 200, "1 correction ", c.state)
 		expect(r.t, r.page(), watching(r.get("/suspects?")), 200, c.state)
 	}
+	for _, row := range []string{"a&b5.png,'=dark,", "a&b5.png,<s>bright,"} {
+		answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
+		r.wantTable(header, row+",'=dark,"+r.content("a&b5.png"))
+	}
 	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
 	r.wantTable(header)
 	must(r.t, os.WriteFile(r.table(), []byte("file,label\na&b5.png,<s>new\n"), 0o600))
 	expect(r.t, r.page(), r.get("/suspects?"), 200, "changed to &lt;s&gt;new")
 }
 
+// The user has typed a row between two decisions of the page.
+func testUndoAfterAnEdit(r localRun) {
+	p := r.page()
+	answers(r.t, p, r.post(r.id(wrongExample), "label&class=0"), 204, "")
+	must(r.t, os.WriteFile(r.table(), []byte(header+"\na&b5.png,typed,,,\n"), 0o600))
+	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
+	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
+	r.wantTable(header, "a&b5.png,typed,,,")
+}
+
+func testMovedPhotos(r localRun) {
+	p, below := r.page(), filepath.Join(r.photos, "below")
+	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
+	must(r.t, os.Mkdir(below, 0o700))
+	must(r.t, os.Rename(filepath.Join(r.photos, "a&b5.png"), filepath.Join(below, "a&b5.png")))
+	answers(r.t, p, r.post(r.id(wrongExample), "label&class=0"), 409, "has been moved")
+	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
+	r.wantTable(header)
+	must(r.t, os.Rename(filepath.Join(below, "a&b5.png"), filepath.Join(r.photos, "a&b5.png")))
+	must(r.t, os.Remove(below))
+}
+
 func testUndoOfAnEarlierCorrection(r localRun) {
 	applied := corrections.Record{}
 	applied.Put("a&b5.png", corrections.Correction{Labels: []string{"=dark"}})
-	p := r.pageWith(func(s *job.Source) { s.Corrected = applied.String() })
-	answers(r.t, p, r.post(r.id(wrongExample), "exclude"), 204, "")
+	corrected := func(s *job.Source) { s.Corrected = applied.String() }
+	answers(r.t, r.pageWith(corrected), r.post(r.id(wrongExample), "exclude"), 204, "")
+	p := r.pageWith(corrected) // it has no history of decisions
 	answers(r.t, p, r.post(r.id(wrongExample), "undo"), 204, "")
 	const header = "file,label,exclude,size_and_sha256" // the run does not know the first label
 	r.wantTable(header, "a&b5.png,'=dark,,"+r.content("a&b5.png"))

@@ -129,7 +129,10 @@ func (*fake) Logs(_ context.Context, _ string, _ bool, see func(*api.LogLine) er
 }
 
 func (*fake) Usage(context.Context, *api.UsageRequest) (*api.UsageResponse, error) {
-	return &api.UsageResponse{Sets: []*api.SetUsage{{Name: markup, Manifest: markup, Kind: api.SetKind_SET_KIND_DATA}}}, nil
+	return &api.UsageResponse{Sets: []*api.SetUsage{
+		{Name: markup, Manifest: markup, Kind: api.SetKind_SET_KIND_DATA, UsedUnixNanos: 1},
+		{Name: "theirs", Manifest: "1", Kind: api.SetKind_SET_KIND_DATA, UsedUnixNanos: 2, Unreadable: true},
+	}}, nil
 }
 
 func (*fake) WriteModel(context.Context, string, bool, *os.File) (*api.JobStatus, error) {

@@ -14,6 +14,7 @@ type successor struct {
 // HandOver lets next answer all requests from now on, and continue the open streams. folders has its IDs for those
 // of p, so that links stay valid.
 func (p *Page) HandOver(next *Page, folders map[string]string) {
+	next.undo = p.undo
 	p.next.Store(&successor{next, folders})
 	p.outdate()
 }

@@ -7,11 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,7 +17,6 @@ import (
 
 	"convoy/api"
 	"convoy/internal/test/skip"
-	"convoy/internal/test/testenv"
 	"convoy/job"
 	"convoy/keys"
 )
@@ -234,50 +230,5 @@ func TestAStreamSaysThatItHasNoLeader(t *testing.T) {
 	})
 	if !lost {
 		t.Error("no update says so")
-	}
-}
-
-func TestTheFormOffersPretrainedWeights(t *testing.T) {
-	t.Setenv("HF_HUB_CACHE", t.TempDir())
-	t.Setenv("HF_ENDPOINT", "http://"+testenv.ReserveAddress(t))
-	p := New(newFake(t, "lenet-relu"))
-	expect(t, p, httptest.NewRequest("GET", "/submit", nil), 200, "submit?pretrained=1")
-	expect(t, p, httptest.NewRequest("GET", "/submit?pretrained=1", nil), 200, "pretrained: true", "selected")
-	expect(t, p, httptest.NewRequest("GET", "/submit?effort=1", nil), 200, "effort: 2", "selected")
-
-	expect(t, p, httptest.NewRequest("GET", "/submit?auto=1", nil), 200, "model: auto", "selected")
-
-	form := url.Values{"file": {"model: {pretrained: true}\ndata: photos"}, "set": {markup}}
-	r := httptest.NewRequest("POST", "/submit", strings.NewReader(form.Encode()))
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	expect(t, p, r, 400, "a coordinator downloads no weights", "coordinator job web")
-}
-
-func TestUploads(t *testing.T) {
-	f := newFake(t, "lenet-relu")
-	p := New(f)
-	post := func(content string) *http.Request {
-		var body bytes.Buffer
-		form := multipart.NewWriter(&body)
-		file, err := form.CreateFormFile("upload", "job.yaml")
-		if err == nil {
-			_, err = io.WriteString(file, content)
-		}
-		if err = errors.Join(err, form.WriteField("id", "1"), form.Close()); err != nil {
-			t.Fatal(err)
-		}
-		r := httptest.NewRequest("POST", "/submit", &body)
-		r.Header.Set("Content-Type", form.FormDataContentType())
-		return r
-	}
-	expect(t, p, post("model: lenet\ndata: {dir: photos}\n# </textarea>"+markup), 400, "reads no folders", "{dir: photos}")
-	expect(t, p, post("model: lenet\ndata: digts"), 400, "job file:2:7: the cluster has no data set")
-	expect(t, p, post("model: lenet\ndata: {name: digits, test_split: val}"), 400, "already split")
-	expect(t, p, post(strings.Repeat("#", maxFormBytes)), 400, "256 KiB")
-	for _, file := range []string{firstJob, firstJob, firstJob + "seed: 2"} {
-		expect(t, p, post(file), 303)
-	}
-	if s := f.submitted; len(s) != 3 || s[0].RequestID != s[1].RequestID || s[1].RequestID == s[2].RequestID {
-		t.Errorf("want one request ID for each content: %v", s)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"convoy/internal/runs"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
+	"convoy/internal/system/platform"
 )
 
 // Limits of visitors' photos.
@@ -92,17 +93,21 @@ func (p *Page) classifyPhoto(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		part, err = fragment("answer", answer)
 	}
+	var why string
+	if err != nil {
+		why = adviceForPhoto(err.Error(), platform.Coordinator("model", "predict", platform.Operand(r.URL.Query().Get("job")), "PHOTO"))
+	}
 	switch {
 	case errors.Is(err, errResting):
 		http.Error(w, "photos may take only a small share of this machine's time: try again in a minute, or use `coordinator model explain`", http.StatusTooManyRequests)
 	case errors.As(err, new(*http.MaxBytesError)):
 		http.Error(w, "the file has more than "+host.Bytes(maxPhotoBytes)+": make it smaller", http.StatusRequestEntityTooLarge)
 	case errors.Is(err, infer.ErrTooLarge):
-		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+		http.Error(w, why, http.StatusRequestEntityTooLarge)
 	case errors.Is(err, infer.ErrNotImage):
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		http.Error(w, why, http.StatusBadRequest)
 	case err != nil:
-		http.Error(w, err.Error(), httpStatus(err))
+		http.Error(w, why, httpStatus(err))
 	default:
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		_, _ = io.WriteString(w, string(part)) // the browser may have left

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"html/template"
 	"io/fs"
-	"net/url"
 	"strings"
 	"sync"
 
@@ -43,16 +42,10 @@ func assetOf(pattern string) func() asset {
 	})
 }
 
-// policy returns a Content-Security-Policy that allows requests only to the cluster's pages.
-func policy(elsewhere []string) string {
-	origins := "'self'"
-	for _, base := range elsewhere {
-		if u, err := url.Parse(base); err == nil {
-			origins += " " + u.Scheme + "://" + u.Host
-		}
-	}
+// policy returns the Content-Security-Policy of a page, which allows requests only to its own server.
+func policy() string {
 	return "default-src 'none'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; " +
-		"connect-src " + origins + "; style-src " + style().hash + "; script-src " + script().hash
+		"connect-src 'self'; worker-src 'self'; style-src " + style().hash + "; script-src " + script().hash
 }
 
 var templates = sync.OnceValue(func() *template.Template {

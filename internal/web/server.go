@@ -11,6 +11,7 @@ import (
 	"convoy/api"
 	"convoy/client"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/prepare"
 	"convoy/internal/runs"
 )
 
@@ -54,6 +55,7 @@ type Page struct {
 	painter painter
 	next    atomic.Pointer[successor] // nil until HandOver
 
+	undo      *undoHistory
 	enlarging chan struct{}                 // has an element while a photo is enlarged
 	corrected atomic.Pointer[chan struct{}] // is closed and replaced after each correction
 
@@ -62,7 +64,8 @@ type Page struct {
 	machines     memo[*api.ClusterStatus]
 	sweepList    memo[[]*api.SweepSummary]
 	sweeps       memo[*api.SweepRecord]
-	sets         memo[[]*api.SetUsage]
+	sets         memo[prepare.HeldSets]
+	weights      memo[bool]
 	histories    memo[*history]
 	logs         memo[eventLog]
 	ledgers      memo[[]*api.LedgerRow]
@@ -100,11 +103,13 @@ func ReadOnly(reader runs.Reader) *Page {
 	p.examinations.size, p.examinations.patience = 8, tick
 	p.crossValidations.size, p.suspects.size, p.tables.size = 8, 8, 8
 	p.digested.size, p.digested.patience = 8, tick // each fetch may read many shards
-	p.enlarging = make(chan struct{}, 1)
+	p.enlarging, p.undo = make(chan struct{}, 1), new(undoHistory)
 	p.corrected.Store(new(make(chan struct{})))
 	p.mux.HandleFunc("GET /{$}", p.show)
 	p.mux.HandleFunc("GET /{view}", p.show)
 	p.mux.HandleFunc("GET /events", p.events)
+	p.mux.HandleFunc("GET /probe.js", serveProbe)
+	p.mux.HandleFunc("GET /alive", func(http.ResponseWriter, *http.Request) {}) // says that the link is accepted
 	p.mux.HandleFunc("GET /example", p.enlarge)
 	p.mux.HandleFunc("POST /photo", p.classifyPhoto)
 	p.mux.HandleFunc("POST /correct", p.correct)
@@ -133,7 +138,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, next.renamed(r))
 		return
 	}
-	w.Header().Set("Content-Security-Policy", policy(VisitorOf(r.Context()).Elsewhere))
+	w.Header().Set("Content-Security-Policy", policy())
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	p.mux.ServeHTTP(w, r)
 }
@@ -180,13 +185,21 @@ func (p *Page) show(w http.ResponseWriter, r *http.Request) {
 	v.respond(w, v.collect())
 }
 
+// A refusedAction leads back to the view whose button was pressed.
+type refusedAction struct {
+	*visit
+	Back string // the link
+	Noun string // "job" or "sweep"
+}
+
 // action changes the job or sweep that the query names under key, and leads to its view.
 func action[T any](p *Page, path, key string, do func(context.Context, string) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := p.newVisit(r.Context(), path, r.URL.Query())
 		if _, err := do(r.Context(), v.Query.Get(key)); err != nil {
 			v.Static = true
-			v.respond(w, v.failed(err))
+			v.note(err)
+			v.respond(w, view{data: refusedAction{v, path + "?" + v.Query.Encode(), key}, parts: []string{"refused"}})
 			return
 		}
 		p.changed(w, path+"?"+v.Query.Encode())

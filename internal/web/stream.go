@@ -27,6 +27,8 @@ type update struct {
 	Parts []*template.HTML `json:"parts"` // null for one that has not changed
 	Lost  bool             `json:"lost"`  // this server reaches no leader
 	Over  bool             `json:"over"`
+	// Elsewhere is as in Visitor. It differs between the streams that share an update.
+	Elsewhere []string `json:"elsewhere"`
 
 	pending bool
 }
@@ -54,6 +56,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 			next.events(w, next.renamed(r))
 			return
 		}
+		u.Elsewhere = VisitorOf(r.Context()).Elsewhere()
 		if err != nil || send(w, u.since(sent)) != nil || last && !u.pending {
 			return
 		}
@@ -84,12 +87,15 @@ func (p *Page) update(r *http.Request) (update, error) {
 		ctx, cancel := context.WithTimeout(ctx, tick/2)
 		defer cancel()
 		v := p.newVisit(ctx, path, query)
+		v.streamed = true
 		u, err := v.render(v.collect())
-		_, u.Lost = errors.AsType[*client.UnreachableError](v.Problem)
-		u.Over, u.pending = v.Over(), v.Pending
+		u.Lost, u.Over, u.pending = isLost(v.Problem), v.Over(), v.Pending
 		return u, retry, err
 	})
 }
+
+// isLost reports whether an error says that the cluster has no leader within reach.
+func isLost(err error) bool { return errors.As(err, new(*client.UnreachableError)) }
 
 // since leaves out the parts that an earlier update had too.
 func (u update) since(old update) update {

@@ -26,6 +26,8 @@ type visit struct {
 	Pending bool  // some data is missing or outdated
 	Problem error // the first one
 
+	streamed bool // the visit makes an update of an open page
+
 	page *Page           // nil in a report
 	ctx  context.Context // ends when the visit stops waiting for data
 }
@@ -151,7 +153,16 @@ type Visitor struct {
 	Name      string
 	Role      keys.Role // empty without keys
 	WatchOnly bool
-	Elsewhere []string // base URLs of this page at the other coordinators
+	// FindElsewhere returns the base URLs that this page now has at the other coordinators. It may be nil.
+	FindElsewhere func() []string
+}
+
+// Elsewhere returns the result of FindElsewhere, if there is one.
+func (v Visitor) Elsewhere() []string {
+	if v.FindElsewhere == nil {
+		return nil
+	}
+	return v.FindElsewhere()
 }
 
 type visitorKey struct{}

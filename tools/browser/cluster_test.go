@@ -145,7 +145,7 @@ func startCluster(t *testing.T, ids []string, flags ...string) *cluster {
 		for _, flag := range flags {
 			args = append(args, strings.ReplaceAll(flag, "{id}", id))
 		}
-		c.coordinators[id] = start(t, coordinator, args...)
+		c.coordinators[id] = start(t, "env", append([]string{"HF_HUB_CACHE=" + t.TempDir(), coordinator}, args...)...) // without weights
 	}
 	for _, p := range c.coordinators {
 		p.link()

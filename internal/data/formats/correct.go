@@ -1,9 +1,11 @@
 package formats
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -59,6 +61,26 @@ var photos sync.Map
 func PhotoFiles(dir string) *corrections.Photos {
 	known, _ := photos.LoadOrStore(dir, corrections.OnDisk(func(file string) string { return pathOf(dir, file) }))
 	return known.(*corrections.Photos)
+}
+
+// PhotoIsGone reports whether an image of the set in dir had a file of its own, which is no longer at its path. all has
+// the paths of the set's images.
+func PhotoIsGone(ctx context.Context, dir, file string, all []string) bool {
+	files := PhotoFiles(dir)
+	if pathOf(dir, file) == "" || files.Has(file) {
+		return false
+	}
+	if IsFromPython(dir) || slices.ContainsFunc(all, files.Has) {
+		return true
+	}
+	// Either all images have moved, or they are in archives, tables or an imported set.
+	t := tree.New(nil)
+	defer func() { _ = t.Close() }() // nothing was written
+	if root, err := t.LocationOf(dir); err != nil || len(tree.ArchivesIn(root, 2*tree.MaxWrappers)) > 0 {
+		return false
+	}
+	_, found, _ := detect(ctx, t, dir, Auto)
+	return found.Name == folderFormat.Name
 }
 
 // pathOf returns the path of an image's own file, or "".

@@ -1,8 +1,8 @@
-// The stream of updates, and the move to another coordinator.
+// The stream of updates. failover.js handles its loss.
 
 const silenceMS = 10000; // after which a server counts as hung
 const retryMS = 1500;
-let stream, timer, over, moving;
+let stream, timer, over;
 let behind = false; // another window or tab of the page was used later
 
 function say(text, tone) {
@@ -39,18 +39,24 @@ function receive(update) {
   showParts(update.parts);
   showReadout();
   showReview();
+  showDraft();
+  noteElsewhere(update.elsewhere ?? []);
   over = update.over;
-  if (over) freeze();
-  else if (!update.lost) say("● live", "good");
-  else {
+  if (update.lost && !over) {
     say("○ no leader", "bad");
-    moveElsewhere();
+    void recover("This coordinator reaches no leader.");
+    return;
   }
+  recovered();
+  if (over) freeze("■ over", "quiet");
+  else say("● live", "good");
 }
 
-// freeze disables what needs the server. A click would replace the result with an error page.
-function freeze() {
-  say("■ over", "quiet");
+// freeze ends the stream, and disables what needs the server. A click would replace the page with an error.
+function freeze(state, tone) {
+  over = true;
+  disconnect();
+  say(state, tone);
   for (const link of document.querySelectorAll("a:not(.skip)")) link.removeAttribute("href");
   for (const control of document.querySelectorAll("input, select, form button, #answer button")) control.disabled = true;
 }
@@ -59,21 +65,8 @@ function broken() {
   disconnect();
   if (over) return;
   say("○ disconnected", "bad");
-  moveElsewhere();
+  void recover("The page's server does not answer.");
   later(connect, retryMS);
-}
-
-async function moveElsewhere() {
-  if (moving) return;
-  moving = true;
-  const probe = async base => {
-    const answer = await fetch(base + "alive", { signal: AbortSignal.timeout(silenceMS / 2) });
-    return answer.ok ? base : Promise.reject();
-  };
-  const bases = root.dataset.elsewhere.split(" ").filter(Boolean);
-  const base = await Promise.any(bases.map(probe)).catch(() => null);
-  if (base) location.replace(base + root.dataset.view + location.search + displayHash());
-  else moving = false;
 }
 
 // stay shows this view with another query, without loading the page again.
@@ -143,6 +136,7 @@ function followVisibility() {
 
 addEventListener("DOMContentLoaded", () => {
   if (!byID("state")) return;
+  noteElsewhere(root.dataset.elsewhere.split(" ").filter(Boolean));
   followControls();
   followVisibility();
 });

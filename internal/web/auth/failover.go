@@ -19,14 +19,20 @@ const (
 	statusLimit = 3 * time.Second
 )
 
+// alivePath is where a page asks whether a coordinator would serve it.
+const alivePath = "/alive"
+
+// allowProbe lets the page of another coordinator read the answer, which at most says why its own link is refused.
+func allowProbe(w http.ResponseWriter) { w.Header().Set("Access-Control-Allow-Origin", "*") }
+
 // WithFailover tells the visitors of coordinator id which other coordinators serve the web UI, and
 // answers the probes of pages that have lost their coordinator. It admits everyone, like the API of a
 // cluster without keys, unless ForPasses wraps it.
 func WithFailover(id string, status func(context.Context) (*api.ClusterStatus, error), page http.Handler) http.Handler {
 	n := &neighbours{id: id, status: status}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/alive" {
-			w.Header().Set("Access-Control-Allow-Origin", "*") // the answer has no content
+		if r.URL.Path == alivePath {
+			allowProbe(w)
 			if _, led := n.get(r.Context(), aliveAge); !led {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
@@ -34,13 +40,16 @@ func WithFailover(id string, status func(context.Context) (*api.ClusterStatus, e
 		}
 		v := web.VisitorOf(r.Context())
 		prefix, _ := r.Context().Value(prefixKey{}).(string)
-		pages, _ := n.get(r.Context(), pagesAge)
-		for _, u := range pages {
-			if suits(u, r) {
-				v.Elsewhere = append(v.Elsewhere, u.String()+prefix)
+		v.FindElsewhere = func() (bases []string) {
+			pages, _ := n.get(r.Context(), pagesAge)
+			for _, u := range pages {
+				if suits(u, r) {
+					bases = append(bases, u.String()+prefix)
+				}
 			}
+			slices.Sort(bases)
+			return bases
 		}
-		slices.Sort(v.Elsewhere)
 		page.ServeHTTP(w, r.WithContext(web.WithVisitor(r.Context(), v)))
 	})
 }

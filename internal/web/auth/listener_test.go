@@ -33,7 +33,7 @@ func must[T any](v T, err error) T {
 
 var echo = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	v := web.VisitorOf(r.Context())
-	_, _ = fmt.Fprint(w, r.URL.Path, " ", v.WatchOnly, v.Elsewhere)
+	_, _ = fmt.Fprint(w, r.URL.Path, " ", v.WatchOnly, v.Elsewhere())
 })
 
 // expect serves a request "METHOD URL [HEADER VALUE]" in memory, and checks how the answer begins.

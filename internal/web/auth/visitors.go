@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -45,6 +46,12 @@ func ForPasses(ring *keys.Ring, page http.Handler) http.Handler {
 		}
 		pass, err := ring.CheckPass(secretOf(r))
 		if err != nil {
+			if r.URL.Path == "/"+secretOf(r)+alivePath {
+				allowProbe(w)
+			}
+			if errors.Is(err, keys.ErrRevoked) { // its remedy is for the key's holder, who need not be the visitor
+				err = errors.New("the key that has signed the link was revoked")
+			}
 			refuse(w, "Refused: "+err.Error()+".\n\n"+howToGetALink)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -147,10 +148,10 @@ func (t trial) sweep() {
 	t.wantJob(r.Trials[0].Job)
 }
 
-// post submits a job file and the manifest of a data set in the web UI's form.
-func (t trial) post(file string, data job.Data) (id string, page string) {
-	form := url.Values{"file": {file}, "set": {data.Manifest}}
-	r, w := httptest.NewRequest("POST", "/submit", strings.NewReader(form.Encode())), httptest.NewRecorder()
+// post submits a job file in the web UI's form. repeats is the job whose file it is, or "".
+func (t trial) post(file, repeats string) (id string, page string) {
+	form := url.Values{"file": {file}}
+	r, w := httptest.NewRequest("POST", "/submit?job="+repeats, strings.NewReader(form.Encode())), httptest.NewRecorder()
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	ui := web.New(t.cluster.Client)
 	ui.Downloads = true
@@ -166,14 +167,15 @@ func (t trial) webForm() {
 		return decode[job.Recipe](t.T, string(s.Recipe)).Data
 	}
 	earlier := t.submitted()
-	id, page := t.post(earlier.JobFile, dataOf(earlier))
+	id, page := t.post(earlier.JobFile, earlier.Job)
 	if id == "" {
 		t.Fatalf("the form does not repeat the job:\n%s", page)
 	}
 	t.wantJob(id)
 
 	plain := dataOf(t.submitted("--folds", "0", "--validation", "auto"))
-	id, page = t.post(string(contentOf(t.T, "job.yaml")), plain)
+	byDigest := regexp.MustCompile(`\{dir: \w+`).ReplaceAllString(string(contentOf(t.T, "job.yaml")), fmt.Sprintf("{name: %q", plain.Manifest))
+	id, page = t.post(byDigest, "")
 	switch namesPath := strings.Contains(t.file, "earlier") || strings.Contains(t.file, "deep"); {
 	case namesPath && (id != "" || !strings.Contains(page, "coordinator job submit")):
 		t.Errorf("the form has submitted %q, want a refusal with a remedy:\n%s", id, page)
