@@ -89,7 +89,10 @@ func (o Opener) dataWith(ctx context.Context, f *job.File, options data.Options)
 	}
 	f.Data.Outputs = found.Outputs
 	o.recordValues(f, found.Manifest)
-	set, err := o.divided(ctx, f, found, options)
+	set, err := o.readyForValidation(ctx, *f, found)
+	if err == nil {
+		set, err = o.divided(ctx, f, set, options)
+	}
 	if err != nil {
 		return nil, err
 	}

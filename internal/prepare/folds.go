@@ -44,6 +44,21 @@ func (o Opener) inFolds(ctx context.Context, f *job.File, set *data.Set) (*data.
 	return dealt, nil
 }
 
+// readyForValidation takes a stored set out of its folds if f sets a validation split aside, because the folds are
+// dealt from the examples that remain. The result replaces set.
+func (o Opener) readyForValidation(ctx context.Context, f job.File, set *data.Set) (*data.Set, error) {
+	m := set.Manifest
+	if m.FoldOf == nil || f.Data.Validation <= 0 || m.Val > 0 {
+		return set, nil
+	}
+	if f.Data.Folds > 0 && m.Test == 0 {
+		err := f.Errorf("data.validation", "the folds already hold each image of %s out once: leave out --validation or --folds", m.Name)
+		return nil, failure.Usage(errors.Join(err, set.Close()))
+	}
+	f.Data.Folds = 0
+	return o.inFolds(ctx, &f, set)
+}
+
 // trainedInFolds counts the examples in a set's folds that have trained the weights of l, which may be nil.
 // After must have compared the set with l.Images. Those lack the job's own set, and the built-in one.
 func (l *lineage) trainedInFolds(set *data.Set) int {

@@ -110,7 +110,7 @@ func (all HeldSets) closestTo(d job.Source) *api.SetUsage {
 	distance := func(s *api.SetUsage) int {
 		return slices.Index([]bool{
 			d.Folds > 0 && isDividedAs(s, d),
-			d.Folds > 0 && s.TestExamples == 0, // as from a folder, all images are then in the folds
+			d.Folds > 0 && d.Validation <= 0 && s.TestExamples == 0, // as from a folder, all images are then in the folds
 			s.Folds == 0 && s.ValidationShare == 0,
 			isDividedAs(s, d),
 			s.TestExamples > 0,

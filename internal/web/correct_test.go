@@ -243,7 +243,7 @@ func testRenamedPhoto(r localRun) {
 	if open, kept := prepare.Unconfirmed(r.t.Context(), r.status.JobFile, suspects); len(kept) != 1 || len(open) != 1 || open[0].File != "a&b6.png" {
 		r.t.Errorf("open: %v, kept: %v", open, kept)
 	}
-	if reported := reportedFolds(r.t.Context(), p.reader, r.status); reported.Pager.Total != len(reported.Result.Suspects)-1 {
+	if reported := reportedFolds(r.t.Context(), p.reader, r.status, true); reported.Pager.Total != len(reported.Result.Suspects)-1 {
 		r.t.Errorf("a report offers %d of %d suspects", reported.Pager.Total, len(reported.Result.Suspects))
 	}
 	count := fmt.Sprintf("Suspect labels</dt>\n      <dd>%d</dd>", r.status.CrossValidation.Suspects-1)

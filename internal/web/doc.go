@@ -13,6 +13,16 @@
 // examination exists, or if it is only a sample, the figures are those that the job has recorded. model_facts.go adds
 // the model's cautions and its threshold.
 //
+// # The form
+//
+// form.go offers what a visitor can submit, and submit.go passes the text to prepare.Opener.Form. assets/form.js
+// posts it without leaving the page, and keeps a draft in the browser.
+//
+// # Failover
+//
+// Each update names the other coordinators. If the stream breaks, assets/failover.js asks them through a web worker
+// (probe.go), and moves to one that accepts the link. It stops if the link is refused.
+//
 // # Access control
 //
 // The web UI has no sessions and no permissions of its own. A link carries a token that a person's
@@ -23,5 +33,5 @@
 // # Corrections
 //
 // A cluster's page never writes corrections, because a job file could name any folder. review.go
-// says who may correct a label, correct.go writes a row, and assets/review.js is the dialog.
+// says who may correct a label, correct.go writes a row, undo.go remembers the earlier ones, and assets/review.js is the dialog.
 package web

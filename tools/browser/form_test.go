@@ -70,6 +70,7 @@ func TestTheFormOfAClusterWithKeys(t *testing.T) {
 	cars := noisySet(t, "cars", 60)
 	pets := submit("ada", noisySet(t, "pets", 50), "--validation", "0.2")
 	boats := submit("ada", noisySet(t, "boats", 40), "--folds", "2")
+	submit("ada", noisySet(t, "ants", 20), "--folds", "2")
 	submit("ada", cars)
 	submit("ada", cars, "--folds", "3")
 	apes := submit("bob", noisySet(t, "apes", 30))
@@ -132,7 +133,7 @@ func (u formUser) fill(text string) {
 
 func (u formUser) offersOnlyTheUsable(othersJob string) {
 	u.visit(u.page + "submit")
-	u.want(`[...sets.options].map(option => option.value)`, ",digits,boats,cars,pets")
+	u.want(`[...sets.options].map(option => option.value)`, ",digits,ants,boats,cars,pets")
 	u.want(`[...starters.querySelectorAll("a")].map(a => a.id)`, "effort,digits")
 	u.shows("#starters", "coordinator job web")
 	u.isSound()
@@ -150,9 +151,10 @@ func (u formUser) offersOnlyTheUsable(othersJob string) {
 
 func (u formUser) findsSetsByName() {
 	for keys, want := range map[string]submittedData{
-		"data: cars":                   {Name: "cars", Train: 54, Test: 6},
-		"data: {name: cars, folds: 3}": {Name: "cars", Train: 60, Folds: 3},
-		"data: boats":                  {Name: "boats", Train: 36, Test: 4}, // it is stored only in folds
+		"data: cars":                           {Name: "cars", Train: 54, Test: 6},
+		"data: {name: cars, folds: 3}":         {Name: "cars", Train: 60, Folds: 3},
+		"data: {name: boats, validation: 0.5}": {Name: "boats", Train: 18, Val: 18, Test: 4},
+		"data: boats":                          {Name: "boats", Train: 36, Test: 4}, // it is stored only in folds
 	} {
 		u.fill(linearJob + keys)
 		inForm, _ := u.send()
@@ -164,7 +166,7 @@ func (u formUser) findsSetsByName() {
 		}
 	}
 	u.visit(u.page + "submit")
-	u.want(`[...sets.options].map(option => option.value)`, ",digits,boats,cars,pets")
+	u.want(`[...sets.options].map(option => option.value)`, ",digits,ants,boats,cars,pets")
 }
 
 func (u formUser) repeatsAsTyped(withValidation, withFolds string) {
@@ -227,8 +229,9 @@ func (u formUser) writesTheChoice() {
 
 func (u formUser) advisesInItsTerms() {
 	for text, want := range map[string]string{
-		"model: {name: lenet, weights: mine.pt}\ndata: digits": "coordinator job submit",
-		"model: resnet18\ndata: cars":                          "coordinator job web",
+		"model: {name: lenet, weights: mine.pt}\ndata: digits":      "coordinator job submit",
+		linearJob + "data: {name: ants, folds: 2, validation: 0.5}": "leave out data.validation or data.folds",
+		"model: resnet18\ndata: cars":                               "coordinator job web",
 	} {
 		u.fill(text)
 		u.click("#send")

@@ -1,4 +1,5 @@
 // What a page does without its stream: it moves to another coordinator, or says why it cannot.
+/* oxlint-disable no-unused-vars -- the other scripts call noteElsewhere, recover, recovered */
 
 const quietMS = 2500; // for which an outage may last before the page explains it
 

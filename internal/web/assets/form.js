@@ -1,5 +1,6 @@
 // The form for a new job. It never leaves the page before the job is accepted, and keeps the typed text in the
 // browser: for this tab, for a tab with a new link, and in the address of another coordinator.
+/* oxlint-disable no-unused-vars -- the other scripts call draftWord, holdDraft */
 
 /**
  * @typedef {object} Draft
@@ -101,13 +102,15 @@ function editDraft(text) {
 /** @param {HTMLFormElement} form @returns {Promise<string>} why the job was not accepted, or "" */
 async function postDraft(form) {
   const body = new FormData(form);
+  const text = draftText().value;
   const file = draftUpload().files?.[0];
   if (file && file.size > Number(form.dataset.limit)) return `${file.name} is too large for a job file.`;
   try {
     const answer = await fetch(form.action, { method: "POST", body, headers: { Accept: "text/plain" } });
     if (!answer.ok) return (await answer.text()).trim();
-    if (!file) storeDraft("");
-    history.replaceState({ submitted: JSON.stringify({ text: body.get("file") }) }, ""); // for the Back button
+    sending = false;
+    storeDraft(file || draftText().value !== text ? currentDraft() : ""); // only the submitted text is no draft
+    history.replaceState({ submitted: JSON.stringify({ text }) }, ""); // for the Back button
     location.assign(answer.headers.get("Location") ?? "jobs");
     return "";
   } catch {

@@ -1,4 +1,5 @@
 // Finds and changes the name of the data set in the text of a job file, and leaves the rest as it was typed.
+/* oxlint-disable no-unused-vars -- the other scripts call dataNameIn, withDataName */
 
 const dataKey = String.raw`(?<before>^["']?data["']?[ \t]*:|^\s*\{[^]*?["']?\bdata["']?\s*:)`;
 const nameValue = String.raw`(?:"[^"\n]*"|'[^'\n]*'|[^\s#,{}][^\n#,{}]*?(?=[ \t]*(?:[#,}]|$)))`;

@@ -24,5 +24,5 @@ async function probeAll(bases) {
   return { refusal: acceptedHere ? undefined : refusals.find(Boolean) };
 }
 
-addEventListener("message", async ({ data, ports }) => ports[0].postMessage(await probeAll(data)));
-postMessage("ready");
+addEventListener("message", async ({ data, ports }) => ports[0].postMessage(await probeAll(data), []));
+postMessage("ready", {});
