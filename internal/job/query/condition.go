@@ -114,6 +114,9 @@ func (k kind) choices() (all []string) {
 	return all
 }
 
+// IsPhase reports whether a word is the name of a phase.
+func IsPhase(word string) bool { return slices.Contains(phase.choices(), strings.ToLower(word)) }
+
 // read reads a number or a time.
 func (k kind) read(s string, now time.Time) (value, error) {
 	v := parsed(s)
@@ -155,6 +158,8 @@ func (c condition) holds(j subject) bool {
 		found = slices.ContainsFunc(c.values, func(w value) bool { return c.relates(v, w) })
 	case c.key.kind == tags && !v.missing():
 		found = slices.ContainsFunc(j.Tags, c.pattern.MatchString)
+	case c.key.kind == texts:
+		found = slices.ContainsFunc(strings.Split(v.Text, "\n"), c.pattern.MatchString)
 	case v.missing(): // only an empty alternative matches it, no wildcard
 		found = c.pattern.MatchString("") && !c.pattern.MatchString("\x00")
 	default:

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -25,6 +26,7 @@ type kind int
 const (
 	words kind = iota
 	tags
+	texts // several, one in each line
 	phase
 	truth
 	number   // this kind and the following ones have an order
@@ -101,6 +103,34 @@ func (j subject) best() *api.Scores {
 	return j.Best.Deciding()
 }
 
+// result returns the figures that stand for a job: those of its test split. Without one, they are those of its folds,
+// or else those of its validation split.
+func (j subject) result() *api.Scores {
+	if s := cmp.Or(j.test(), j.pooled()); s != nil || j.Validation == nil {
+		return s
+	}
+	var recipe struct{ Data job.Data }
+	if json.Unmarshal(j.Submit.Recipe, &recipe) != nil || recipe.Data.Test > 0 { // the test is yet to come, or was skipped
+		return nil
+	}
+	return j.Validation
+}
+
+// text returns the words by which people know a job. It leaves out the settings that are numbers, true or false,
+// and a list of layers, because nearly every job would match those.
+func (j subject) text() value {
+	all := append([]string{j.Submit.Job, j.Submit.Name, j.Phase.Name(), j.Submit.Owner}, j.Tags...)
+	if len(j.Submit.JobFile) > 0 {
+		for i, v := range job.SettingsIn(j.Submit.JobFile) {
+			isWord := v != "" && !parsed(v).Numeric && !slices.Contains(truth.choices(), v)
+			if isWord && job.Settings()[i].Key != "model.layers" {
+				all = append(all, v)
+			}
+		}
+	}
+	return textValue(strings.Join(all, "\n"))
+}
+
 // recordOf returns a record with those fields of a status that keys read.
 func recordOf(s *api.JobStatus, number uint64) *api.JobRecord {
 	sum, _ := hex.DecodeString(s.Digest) // a damaged digest matches no condition
@@ -121,6 +151,9 @@ type Key struct {
 
 const submitted = "submitted"
 
+// Text is the key that searches a job's ID, name, phase, owner, tags and settings. It is too long for a column.
+const Text = "text"
+
 // results lists the keys that are not settings.
 var results = slices.Concat([]Key{
 	{"job", words, func(j subject) value { return textValue(j.Submit.Job) }},
@@ -129,11 +162,13 @@ var results = slices.Concat([]Key{
 	{"sweep", words, func(j subject) value { return textValue(j.Submit.Sweep) }},
 	{"tag", tags, func(j subject) value { return textValue(strings.Join(j.Tags, ",")) }},
 	{"notes", words, func(j subject) value { return textValue(j.Notes) }},
+	{Text, texts, subject.text},
 	{"phase", phase, func(j subject) value { return textValue(j.Phase.Name()) }},
 	{"step", number, func(j subject) value { return numeric(float64(j.Committed), true) }},
 	{"epoch", number, func(j subject) value { return numeric(float64(j.status().Epoch), true) }},
 	{"place", number, func(j subject) value { n := j.status().Place; return numeric(float64(n), n > 0) }},
-	{"accuracy", share, func(j subject) value { return accuracyOf(j.test()) }},
+	{"accuracy", share, func(j subject) value { return accuracyOf(j.result()) }},
+	{"test_accuracy", share, func(j subject) value { return accuracyOf(j.test()) }},
 	{"pooled_accuracy", share, func(j subject) value { return accuracyOf(j.pooled()) }},
 	{"top5", share, func(j subject) value { s := j.status(); return numeric(s.TestTop5, s.HasTestTop5) }},
 	{"train_loss", number, func(j subject) value { return numeric(j.TrainLoss, j.HasTrainLoss) }},
@@ -177,7 +212,8 @@ func metricKeys() (keys []Key) {
 			k = share
 		}
 		keys = append(keys,
-			Key{name, k, func(j subject) value { return numeric(j.test().Metric(name)) }},
+			Key{name, k, func(j subject) value { return numeric(j.result().Metric(name)) }},
+			Key{"test_" + name, k, func(j subject) value { return numeric(j.test().Metric(name)) }},
 			Key{"validation_" + name, k, func(j subject) value { return numeric(j.Validation.Metric(name)) }},
 			Key{"pooled_" + name, k, func(j subject) value { return numeric(j.pooled().Metric(name)) }},
 			Key{"best_" + name, k, func(j subject) value { return numeric(j.best().Metric(name)) }})
@@ -194,9 +230,6 @@ var aliases = func() map[string]string {
 	all := map[string]string{"id": "job", "tags": "tag", "test_top5": "top5", "best.epoch": "best_epoch"}
 	for _, name := range target.MetricNames() {
 		all["val_"+name] = "validation_" + name
-		if name != measure.Loss {
-			all["test_"+name] = name
-		}
 	}
 	return all
 }()

@@ -102,7 +102,7 @@ type position struct {
 // positionOf returns false if the job does not meet the conditions.
 func (q *Query) positionOf(j subject) (position, bool) {
 	p := position{Number: j.Number, record: j.JobRecord}
-	if j.Active || j.AwaitsFolds && !j.Phase.Ended() { // its status is ahead of its record
+	if j.Active || j.AwaitsFolds { // its status is ahead of its record, or includes its folds
 		s := j.status()
 		j = subject{recordOf(s, j.Number), func(*api.JobRecord) *api.JobStatus { return s }}
 	}

@@ -65,6 +65,27 @@ func TestSelect(t *testing.T) {
 	}
 }
 
+func TestResultsAndText(t *testing.T) {
+	tested, pooled := statusWith(t, "t", "optimizer=adam", "batch=77"), statusWith(t, "p", "tags=baseline")
+	validated, pruned := statusWith(t, "v"), statusWith(t, "s")
+	tested.HasTest, tested.TestAccuracy, tested.CrossValidation = true, 0.7, &api.CrossValidation{Folds: 3, Accuracy: 0.99}
+	pooled.CrossValidation, pooled.Owner = &api.CrossValidation{Folds: 3, Accuracy: 0.9}, "grace"
+	validated.Validation, validated.Recipe = &api.Scores{Accuracy: 0.85}, `{"data": {"test": 0}}`
+	pruned.Validation, pruned.Recipe, pruned.Phase = &api.Scores{Accuracy: 0.95}, `{"data": {"test": 10}}`, api.Phase_PHASE_FAILED
+	for source, want := range map[string]string{
+		"accuracy>80%": "pv", "/-accuracy": "pvts", "test_accuracy>0": "t", "pooled_accuracy>95%": "t",
+		"text~LENET": "tpvs", "text~adam": "t", "text~fail": "s", "text~base text~grace": "p", "text=baseline": "p", "text~77": "", "text~false": "",
+	} {
+		got := ""
+		for _, s := range queryOf(t, source).Select([]*api.JobStatus{tested, pooled, validated, pruned}) {
+			got += s.Job
+		}
+		if got != want {
+			t.Errorf("%s: %q, want %q", source, got, want)
+		}
+	}
+}
+
 // TestMistakes has conditions that would otherwise choose all jobs or none, unnoticed.
 func TestMistakes(t *testing.T) {
 	for condition, want := range map[string]string{

@@ -57,7 +57,7 @@ func printJobs(c *cobra.Command, jobs []*api.JobStatus, named []query.Key, autom
 			apitext.TrainLoss(s), apitext.LeadingValue(tests[i], leading), cli.TimeCell(w, s.GetSubmittedUnixNanos()),
 		})
 	}
-	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag"}
+	shown := []string{"job", "phase", "epoch", "step", "train_loss", key, "submitted", "tag", "test_" + key, query.Text}
 	add := func(more column) {
 		shown = append(shown, more[0])
 		for i, cell := range more {

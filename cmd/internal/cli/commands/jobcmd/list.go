@@ -48,15 +48,18 @@ and with a condition on job or name.
 A condition is a key, one of = != < <= > >= ~ (contains), and a value. * stands
 for any text, and | separates alternatives. A key is a job file key, such as
 optimizer.lr, or one of: job, owner, sweep, tag, phase, step, epoch, accuracy,
-top5, train_loss, epoch_train_loss, test_loss, validation_accuracy,
-validation_loss, pooled_accuracy, best_accuracy, best_loss, best_epoch,
-submitted, started, ended, age, duration, images_per_second, digest,
-recipe_hash.
+top5, train_loss, epoch_train_loss, test_accuracy, test_loss,
+validation_accuracy, validation_loss, pooled_accuracy, best_accuracy, best_loss,
+best_epoch, submitted, started, ended, age, duration, images_per_second, digest,
+recipe_hash. The key text searches the ID, name, phase, owner, tags and
+settings, as in text~resnet.
 
-accuracy and top5 are measured on the test split. The best_ keys use the
+accuracy and top5 are measured on the test split. For a job without one,
+accuracy is that of its folds or its validation split. The best_ keys use the
 validation split, or the test split if there is none. The metrics
 balanced_accuracy, macro_f1, micro_f1, mean_average_precision, mae, rmse and r2
-are keys too, and also take the prefixes validation_, pooled_ and best_.`,
+are keys like accuracy, and also take the prefixes test_, validation_, pooled_
+and best_.`,
 		Example: `  coordinator job list --addr 10.0.0.5:7070
   coordinator job list --where "optimizer.lr<=0.05" --sort -accuracy --limit 10
   coordinator job list runs --tag baseline --where "age<7d"`,
