@@ -125,7 +125,7 @@ func (s *statusReporter) JobStatusOf(record *api.JobRecord) *api.JobStatus {
 		j.Epoch = uint32(seq.At(int(j.Step)-1).Epoch) + 1
 	}
 	j.TrainingSteps = uint64(seq.BatchesBefore(int(j.Step)))
-	if took := time.Duration(j.EndedUnixNanos - j.StartedUnixNanos - record.IdleNanos); j.EndedUnixNanos > 0 && j.StartedUnixNanos > 0 && took > 0 {
+	if took := time.Duration(j.EndedUnixNanos - record.StartedUnixNanos - record.IdleNanos); j.EndedUnixNanos > 0 && record.StartedUnixNanos > 0 && took > 0 {
 		j.ImagesPerSecond = float64(imagesBeforeStep(seq, int(j.Step))) / took.Seconds()
 	}
 	return j

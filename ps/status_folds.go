@@ -1,6 +1,7 @@
 package ps
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +13,14 @@ import (
 // mergeFoldJobsIntoStatus extends the status j of a cross-validation's parent job to
 // cover its fold jobs. The parent is shown as running or pausing as long as any
 // fold job is, and as running while the trained folds are evaluated. The
-// function also adds the cross-validation's result, once there is one.
+// parent starts when the first of these jobs does. The function also adds the
+// cross-validation's result, once there is one.
 func mergeFoldJobsIntoStatus(j *api.JobStatus, record *api.JobRecord, folds []*api.JobRecord) {
+	for _, fold := range folds {
+		if started := fold.StartedUnixNanos; started != 0 {
+			j.StartedUnixNanos = min(started, cmp.Or(j.StartedUnixNanos, started))
+		}
+	}
 	anyFold := func(phase api.Phase) bool {
 		return slices.ContainsFunc(folds, func(r *api.JobRecord) bool { return r.Phase == phase })
 	}

@@ -36,7 +36,13 @@ func RunOf(ctx context.Context, from Reader, s *api.JobStatus) Run {
 func (j *clusterJob) ID() string                                     { return j.status.Job }
 func (j *clusterJob) Reader() Reader                                 { return j.finder.client }
 func (j *clusterJob) Status(context.Context) (*api.JobStatus, error) { return j.status, nil }
-func (j *clusterJob) Began() int64                                   { return j.status.StartedUnixNanos }
+
+func (j *clusterJob) Began() int64 {
+	if _, is := CrossValidated(j.status); is { // it has started with its first fold
+		return 0
+	}
+	return j.status.StartedUnixNanos
+}
 
 func (j *clusterJob) Recipe() ([]byte, error) { return []byte(j.status.Recipe), nil }
 

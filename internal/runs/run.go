@@ -29,7 +29,8 @@ type Run interface {
 	// Rows returns the rows of the ledger, starting with a step.
 	Rows(ctx context.Context, from uint64) iter.Seq2[*api.LedgerRow, error]
 	// Began returns the time from which the ledger's times count, in Unix nanoseconds: the job's
-	// start or, because a folder may have no log, its first step. It is 0 before that.
+	// start or, because a folder may have no log, its first step. It is 0 before that,
+	// and if only the first row tells.
 	Began() int64
 	// History returns the results of the finished epochs.
 	History(ctx context.Context) ([]EpochJSON, error)

@@ -42,7 +42,7 @@ type reading struct {
 
 // A stamp changes when a folder's status may have changed.
 type stamp struct {
-	files  [4]int64
+	files  [5]int64
 	inUse  bool
 	ledger int64 // bytes
 }
@@ -50,7 +50,7 @@ type stamp struct {
 func (r *folder) stamp() stamp {
 	s := stamp{inUse: inUse(r.home), files: [...]int64{
 		modified(filepath.Join(r.dir, rundir.JobFile)), modified(filepath.Join(r.dir, rundir.Labels)),
-		modified(filepath.Join(r.dir, rundir.Result)), modified(rundir.Events(r.job)),
+		modified(filepath.Join(r.dir, rundir.Result)), modified(rundir.Events(r.job)), modified(filepath.Join(r.home, rundir.Jobs)),
 	}}
 	if info, err := os.Stat(r.ledger()); err == nil {
 		s.ledger = info.Size()
@@ -94,12 +94,19 @@ func (o *reading) fill(r *folder) error {
 	if !o.stamp.inUse {
 		s.Phase, s.Reason = api.Phase_PHASE_PAUSED, fmt.Sprintf("interrupted: continue with `%s`", platform.Coordinator("train", "--resume", r.home))
 	}
-	o.readEvents(r)
+	var folds []*folder
+	if file.Data.Folds > 0 {
+		folds = r.foldFolders()
+	}
+	o.readEvents(r, folds)
 	o.measured = r.storedMeasured()
 	if err = o.readResult(r.dir); errors.Is(err, fs.ErrNotExist) || !IsFolder(r.dir) {
 		err = o.readLedger(r, file)
 	} else if err == nil && len(o.epochs) == 0 && o.stamp.ledger > 0 { // the result is an earlier release's
 		err = o.readLedger(r, file)
+	}
+	if s.Phase == api.Phase_PHASE_QUEUED && folds != nil {
+		s.Phase = api.Phase_PHASE_RUNNING
 	}
 	s.Committed = s.Step
 	s.SubmittedUnixNanos = cmp.Or(modified(filepath.Join(r.home, rundir.Plan)), s.StartedUnixNanos, o.stamp.files[0])
@@ -143,8 +150,8 @@ func inUse(dir string) bool {
 }
 
 // readEvents takes the times and the end from the job's events. Without them, the times of files
-// serve.
-func (o *reading) readEvents(r *folder) {
+// serve. A cross-validation starts with the first of its folds.
+func (o *reading) readEvents(r *folder, folds []*folder) {
 	s := o.status
 	var end *api.Ending
 	for _, event := range r.events() {
@@ -154,6 +161,11 @@ func (o *reading) readEvents(r *folder) {
 			end, s.EndedUnixNanos = nil, 0
 		case end == nil && event.Ending != nil:
 			end, s.EndedUnixNanos = event.Ending, event.UnixNanos
+		}
+	}
+	for _, fold := range folds {
+		if events := fold.events(); len(events) > 0 {
+			s.StartedUnixNanos = min(events[0].UnixNanos, cmp.Or(s.StartedUnixNanos, events[0].UnixNanos))
 		}
 	}
 	// A run is not finished before `train` has written its model and result.

@@ -129,7 +129,7 @@ func TestCautionsFor(t *testing.T) {
 		},
 		"one of three equal classes is left out": {
 			confused([]int{500, 0, 0}, []int{0, 500, 0}, []int{500, 0, 0}),
-			`never_predicted: The network never predicts "\x1b[31mfox". ` + longer,
+			`never_predicted: For the test examples, the network never predicts "\x1b[31mfox". ` + longer,
 		},
 		"only the test is imbalanced": {
 			trainedOn(confused([]int{950, 0}, []int{50, 0}), 500, 500),

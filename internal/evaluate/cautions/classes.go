@@ -1,6 +1,7 @@
 package cautions
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -22,7 +23,9 @@ func (e Evaluated) withUnpredicted(c Caution, baseline string) []Caution {
 		kind, findings = NoBetterThanCommonest, []string{baseline}
 	}
 	if m.Unpredicted > 0 {
-		findings = append(findings, "The network never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+".")
+		// A job with folds may also have a test split, and the baseline's sentence names the split already.
+		subject := cmp.Or(text.If(baseline == "" && e.Split != "", "For the "+e.of("examples")+", the network"), "The network")
+		findings = append(findings, subject+" never predicts "+classList(c.Unpredicted, c.UnpredictedCount)+".")
 	}
 	if findings == nil {
 		return nil
