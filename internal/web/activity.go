@@ -31,7 +31,7 @@ func (v *visit) activity(where ...string) activity {
 		if j.Place > 0 { // it has no workers
 			a.Waiting = append(a.Waiting, run{JobStatus: j})
 		} else {
-			a.Running = append(a.Running, run{JobStatus: j, Index: len(a.Running)})
+			a.Running = append(a.Running, v.withFolds(run{JobStatus: j, Index: len(a.Running)}))
 		}
 		if !v.page.crowded.Load() {
 			a.version += " " + j.Job

@@ -1,6 +1,6 @@
 // Package web is the web UI. It shows jobs and the runs in folders in a browser, live or as one
 // file. It reads and changes a cluster only through a client, so roles and the audit log apply as
-// they do to commands. The only file that it writes is the table of corrections of a local run.
+// they do to commands. Besides temporary files, it writes only the table of corrections of a local run.
 //
 // A view is a function that collects data, and a file of templates that render its parts. An open
 // page's stream repeats both, and sends the parts that have changed. Views get their data from
@@ -22,6 +22,10 @@
 //
 // Each update names the other coordinators. If the stream breaks, assets/failover.js asks them through a web worker
 // (probe.go), and moves to one that accepts the link. It stops if the link is refused.
+//
+// # Files
+//
+// files.go writes a job's model, its exports and its report with the code of the commands, and files_serve.go sends them.
 //
 // # Access control
 //

@@ -38,10 +38,12 @@ type examination struct {
 	Errors         *numericErrors // replaces Classes and Mistakes for regression
 	Notes          notice.List
 
-	split string   // cautions.TestSplit, cautions.ValidationSplit or cautions.PooledSplit
-	final bool     // the job has recorded the figures of these answers as its result
-	cards []card   // of the mistakes
-	names []string // of all classes
+	epoch       int      // from 1, in which the checkpoint was saved
+	withinEpoch bool     // that has further training steps
+	split       string   // cautions.TestSplit, cautions.ValidationSplit or cautions.PooledSplit
+	final       bool     // the job has recorded the figures of these answers as its result
+	cards       []card   // of the mistakes
+	names       []string // of all classes
 }
 
 type classRow struct {
@@ -110,6 +112,8 @@ func (d *download) examine(ctx context.Context, c runs.Reader, j *api.JobStatus,
 		Figures: examinedFigures(m, s.evaluated(m)), AboutIntervals: m.AboutIntervals, Notes: m.Notes, Matrix: matrixOf(m.Confusion, m.Names),
 		split: of.split, final: (d.isFinal(j) || of.split == cautions.PooledSplit) && !hasOwnThresholds && !core.IsAmended(s.set), names: m.Names,
 	}
+	steps := t.Recipe.Sequence()
+	x.epoch, x.withinEpoch = steps.At(max(0, t.Step-1)).Epoch+1, steps.TrainingBefore(t.Step)%max(1, steps.TrainingPerEpoch()) != 0
 	if x.Examples == x.Of && !x.final {
 		x.Cautions = evaluate.AtThreshold(cautions.For(s.evaluated(m)), t, d.manifest, s.cardName())
 	}

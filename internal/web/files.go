@@ -40,7 +40,7 @@ type fileKind struct {
 }
 
 var (
-	modelFile  = fileKind{"model", "Model", "the checkpoint, for Convoy's commands and its Python package", ".safetensors", nil}
+	modelFile  = fileKind{"model", "Model", "the checkpoint, for Convoy itself", ".safetensors", nil}
 	reportFile = fileKind{"report", "Report", "the results and the curves in one HTML file", "-report.html", nil}
 
 	exportFiles = []fileKind{

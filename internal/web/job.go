@@ -48,7 +48,7 @@ func (v *visit) ofJob(id string, fill func(*jobView), parts ...string) view {
 	if j == nil {
 		return v.blank()
 	}
-	data := &jobView{visit: v, Run: v.withRates(run{JobStatus: j})}
+	data := &jobView{visit: v, Run: v.withFolds(v.withRates(run{JobStatus: j}))}
 	fill(data)
 	if !slices.Contains(parts, "summary") {
 		parts = append([]string{"summary"}, parts...)
@@ -63,7 +63,7 @@ func (v *visit) job(id string) view {
 	}
 	return v.ofJob(id, func(d *jobView) {
 		d.Run.History = v.history(d.Run.JobStatus)
-		d.Curves = v.curvesOf(d.Run)
+		d.Curves = v.curvesOfJob(d.Run)
 		d.Folds = v.folds(d.Run)
 		d.addStored(v.ctx, v.page.reader, id)
 		if slices.Contains(parts, "result") {
@@ -84,11 +84,13 @@ func (d *jobView) addStored(ctx context.Context, from runs.Reader, id string) {
 // run is a job as templates see it.
 type run struct {
 	*api.JobStatus
-	Index   int          // chooses its colour and dashes
-	History *history     // nil unless its curves are shown
-	Result  *runs.Result // nil unless it is a finished run that is shown by itself
+	Index   int                // chooses its colour and dashes
+	History *history           // nil unless its curves are shown
+	Result  *runs.Result       // nil unless it is a finished run that is shown by itself
+	Folds   *runs.FoldProgress // nil unless it is unfinished, and has folds that are jobs
 
-	rates *cautions.SplitRates // nil unless they have been completed from what an earlier release has stored
+	foldJobs []*api.JobStatus
+	rates    *cautions.SplitRates // nil unless they have been completed from what an earlier release has stored
 }
 
 // Rates returns the sensitivity and the specificity of a job with a positive class.
@@ -158,9 +160,6 @@ func (r run) Images() *runs.Account { return runs.AccountOf(r.JobStatus) }
 
 // Choice says how the job's network was chosen. It is nil unless its model was auto.
 func (r run) Choice() *runs.ModelChoiceJSON { return runs.ModelChoiceIn(r.JobStatus) }
-
-// Left estimates the time to the end, "" if the job takes no steps.
-func (r run) Left() string { return runs.Left(r.JobStatus) }
 
 // Took returns the time from start to end, "" if there is none.
 func (r run) Took() string {

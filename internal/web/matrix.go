@@ -1,9 +1,11 @@
 package web
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/lists"
@@ -12,9 +14,11 @@ import (
 )
 
 const (
-	maxMatrix = 20 // classes; more do not fit beside their names
-	nameWidth = 20 // characters
-	shades    = 5  // assets/mistakes.css has a class for each
+	maxMatrix  = 20 // classes; more do not fit beside their names
+	nameWidth  = 20 // characters
+	fewClasses = 4  // get large cells
+	denseAbove = 10 // classes
+	shades     = 5  // assets/mistakes.css has a class for each
 )
 
 // A matrix is a confusion matrix, or the part of one with the most frequent confusions.
@@ -42,6 +46,44 @@ func (c cell) Shade() int {
 		return int(math.Ceil(shades * c.Share))
 	}
 	return int(math.Ceil(shades * math.Sqrt(c.Share)))
+}
+
+// widths are those for which assets/mistakes.css has a class, because the page's policy allows no style attribute.
+var widths = []int{20, 24, 28, 33, 39, 46, 54, 64, 75, 90}
+
+// Many and Dense say how small the cells are.
+func (m *matrix) Many() bool  { return len(m.Rows) > fewClasses }
+func (m *matrix) Dense() bool { return len(m.Rows) > denseAbove }
+
+// Width returns about how many em the table needs. The style sheet derives a font size from it, with which all
+// columns fit.
+func (m *matrix) Width() int {
+	const perCharacter, aroundName, aroundCount = 0.64, 1, 0.4 // em
+	minCell := 5.0
+	if m.Dense() {
+		minCell = 2
+	} else if m.Many() {
+		minCell = 2.4
+	}
+	name, columns := 0, make([]int, len(m.Rows[0].Cells)) // characters
+	for _, row := range m.Rows {
+		name = max(name, layout.Width(row.Short))
+		for i, c := range row.Cells {
+			columns[i] = max(columns[i], len(strconv.Itoa(c.Examples)))
+		}
+	}
+	em := float64(perCharacter*float64(name)) + aroundName
+	for _, digits := range columns {
+		em += max(minCell, float64(perCharacter*float64(digits))+aroundCount)
+	}
+	return cmp.Or(lists.Find(widths, func(w int) bool { return float64(w) >= em }), slices.Max(widths))
+}
+
+// LongNames reports whether the names of the columns must be turned to fit. Short ones, such as digits, stay upright.
+func (m *matrix) LongNames() bool {
+	const shortName = 2
+	isLong := func(r matrixRow) bool { return layout.Width(r.Short) > shortName }
+	return m.Many() && slices.ContainsFunc(m.Rows, isLong)
 }
 
 // matrixOf returns nil if there are too many classes to show all, and none is confused.

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"strings"
+
 	"convoy/internal/evaluate"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
@@ -29,6 +31,14 @@ type targetRow struct {
 type miss struct {
 	card
 	scoring.Miss
+}
+
+// Off says by how much the prediction misses the true value, such as "278.5 too low".
+func (m miss) Off() string {
+	if size, tooHigh := strings.CutPrefix(m.Miss.Error, "+"); tooHigh {
+		return size + " too high"
+	}
+	return strings.TrimPrefix(m.Miss.Error, "-") + " too low"
 }
 
 // addErrors is addMistakes for a regression model.

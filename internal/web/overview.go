@@ -16,6 +16,9 @@ const pageJobs = 50
 
 // home shows the jobs that the query names, or else what the cluster does.
 func (v *visit) home() view {
+	if p, preparing := v.page.reader.(*Preparation); preparing {
+		return v.preparation(p)
+	}
 	switch jobs := v.Query["job"]; {
 	case len(jobs) > 1:
 		return v.compare(jobs)
@@ -24,7 +27,7 @@ func (v *visit) home() view {
 	case !v.page.OpenOnRun:
 		return v.overview()
 	}
-	newest := client.Query{Sort: []string{query.NewestFirst}, Limit: 1}
+	newest := client.Query{Sort: []string{query.NewestFirst}, Limit: 1, WithoutFolds: true}
 	found := v.search(newest, "", nil, pace{least: time.Hour})
 	if found.Known && len(found.Jobs) == 0 { // the run is still starting
 		found = v.search(newest, "", time.Now(), pace{})
@@ -75,20 +78,22 @@ func (v *visit) overview() view {
 	return view{"Jobs", o, slices.Concat([]string{"overview"}, o.Activity.parts(), []string{"queue", "machines", "sweeps", "ended"})}
 }
 
-// conditions reads a filter. A plain word is a part of a job's ID. Without a condition on the
-// phase, it chooses among the ended jobs.
+// conditions reads a filter. Each plain word must be a part of a job's text: see query.Text.
+// Unless it names a phase, the filter chooses among the ended jobs.
 func conditions(filter string) (where []string) {
 	phases := []string{"phase=finished|failed|cancelled|suspect"}
 	for c := range strings.SplitSeq(filter, ",") {
-		switch c = strings.TrimSpace(c); {
-		case c == "":
+		if c = strings.TrimSpace(c); strings.ContainsAny(c, "=<>~") {
+			if where = append(where, c); strings.HasPrefix(strings.ToLower(c), "phase") {
+				phases = nil
+			}
 			continue
-		case !strings.ContainsAny(c, "=<>~"):
-			c = "job~" + c
-		case strings.HasPrefix(strings.ToLower(c), "phase"):
-			phases = nil
 		}
-		where = append(where, c)
+		for word := range strings.FieldsSeq(c) {
+			if where = append(where, query.Text+"~"+word); query.IsPhase(word) {
+				phases = nil
+			}
+		}
 	}
 	return append(phases, where...)
 }

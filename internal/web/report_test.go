@@ -1,9 +1,7 @@
 package web
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/base64"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -64,14 +62,7 @@ func TestTheReportOfAResult(t *testing.T) {
 	if found := regexp.MustCompile(`<s>|(src|href)="[^d#].*`).FindString(body); found != "" {
 		t.Errorf("the report has %.80q", found)
 	}
-	encoded := regexp.MustCompile(`svg&#43;xml;base64,([^"]*)`).FindStringSubmatch(body)
-	if encoded == nil {
-		t.Fatal("the report has no ROC curves")
-	}
-	svg, err := base64.StdEncoding.DecodeString(strings.ReplaceAll(encoded[1], "&#43;", "+"))
-	if err != nil || !bytes.Contains(svg, []byte(">&lt;s&gt;dark<")) {
-		t.Errorf("the ROC curves do not name a class as text: %v", err)
-	}
+	wantInOrder(t, body, "ROC curves", "<polyline", "Positive class", "</svg> &lt;s&gt;dark<td>")
 
 	if x := examinedWithin(t, dir); x.Examples != 10 {
 		t.Errorf("the kept scores gave %d examples, want all 10", x.Examples)

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/cautions"
 	"convoy/internal/lists"
+	"convoy/internal/text"
 )
 
 // A result says how good a job's model is. It begins a report and the page of a finished job. Its figures and its
@@ -17,7 +19,8 @@ import (
 type result struct {
 	Scope          string // of the Figures, such as "all 200 test examples"
 	Pooled         bool   // the folds have made the predictions
-	Step           int    // of the checkpoint, unless that is the job's final model; else 0
+	When           string // the point in the training that the Figures show, such as "after epoch 12 of 12"
+	Best           string // a sentence about the job's best checkpoint if that is another one, or ""
 	Figures        []figure
 	AboutIntervals string
 	Others         []figure     // the leading ones of the job's other splits
@@ -50,10 +53,15 @@ func resultOf(r run, split string, x *examination) *result {
 	default:
 		res.Scope, res.Figures, res.AboutIntervals = x.Scope(), x.Figures, x.AboutIntervals
 	}
+	epoch, step, withinEpoch := int(r.Epoch), 0, false
 	if isFinal {
 		res.Others = r.figuresBeside(split)
 	} else if r.Phase != api.Phase_PHASE_FINISHED || uint64(x.Step) != r.DigestStep {
-		res.Step = x.Step
+		epoch, step, withinEpoch = x.epoch, x.Step, x.withinEpoch
+	}
+	res.When = cmp.Or(text.If(withinEpoch, fmt.Sprintf("at step %d, in", step)), "after") + fmt.Sprintf(" epoch %d of %d", epoch, r.Epochs)
+	if best := r.Best; best != nil && int(best.Epoch) != epoch {
+		res.Best = fmt.Sprintf("The best checkpoint is that of epoch %d, with %s %s.", best.Epoch, api.SplitOf(best.Validation), labelled(best.Deciding(), r.History.metric, ""))
 	}
 	return res
 }

@@ -40,6 +40,15 @@ func rateHeading(split, rate string) string {
 	return capitalised(text.If(split != "", split+" ") + rate)
 }
 
+// spelledOut is the heading of a metric in a result. It explains the abbreviations that the rest of the page uses.
+func spelledOut(metric string) string {
+	short := heading("", metric)
+	if long := map[string]string{measure.MAE: "Mean absolute error", measure.RMSE: "Root mean square error"}[metric]; long != "" {
+		return long + " (" + short + ")"
+	}
+	return short
+}
+
 // ends writes the confidence interval of a metric, or "" if it is empty.
 func ends(metric string, low, high float64) string {
 	switch {
@@ -64,7 +73,7 @@ func resultFigures(e cautions.Evaluated, rates *cautions.BinaryRates) []figure {
 	}
 	figures := rateFigures("", rates)
 	for _, metric := range metrics {
-		f := figure{Heading: heading("", metric), Value: apitext.Metric(s, metric), Leads: len(figures) == 0}
+		f := figure{Heading: spelledOut(metric), Value: apitext.Metric(s, metric), Leads: len(figures) == 0}
 		if metric == measure.Accuracy {
 			f.Heading = capitalised(apitext.AccuracyWords(kind))
 		}
@@ -104,7 +113,7 @@ func examinedFigures(m *evaluate.Metrics, e cautions.Evaluated) []figure {
 // targetFigures returns the errors of a numeric target beside those of the best constant guess, and its R².
 func targetFigures(s scoring.TargetScore) []figure {
 	of := func(metric string, value float64) figure {
-		f := figure{Heading: heading("", metric), Value: target.MetricNamed(metric).Format(value)}
+		f := figure{Heading: spelledOut(metric), Value: target.MetricNamed(metric).Format(value)}
 		if interval := s.Intervals[metric]; interval != nil {
 			f.Interval = ends(metric, interval[0], interval[1])
 		}

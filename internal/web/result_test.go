@@ -83,7 +83,7 @@ func TestARegressionGivesItsErrorOnce(t *testing.T) {
 	dir := trained(t, ", target_column: label", func(bright bool, _ int) string { return cmp.Or(text.If(bright, "40"), "30.5") })
 	mae := targetFigures(evaluated(t, dir, rundir.Model).ByTarget[0])[0]
 	above, _, _ := strings.Cut(bodyOf(t, dir, nil), `id="curves"`)
-	wantInOrder(t, above, "MAE</dt><dd>"+mae.Value, mae.Note, "R²</dt>", "Predicted against true values", "The largest errors")
+	wantInOrder(t, above, "Mean absolute error (MAE)</dt><dd>"+mae.Value, mae.Note, "R²</dt>", "Predicted against true values", "The largest errors")
 	if n := strings.Count(above, ">"+mae.Value); n != 1 {
 		t.Errorf("the MAE occurs %d times above the curves", n)
 	}

@@ -36,7 +36,10 @@ type crossValidation struct {
 	Figures         []figure
 	Suspects        []suspect // all, without images
 	Open            int       // the user has kept the labels of the later suspects, and can still undo that
-	classes         []string
+	Left            int       // like Open, but it follows the decisions that the user makes while the page keeps the order
+
+	classes []string
+	found   []crossval.Suspect
 }
 
 type suspect struct {
@@ -117,7 +120,27 @@ func (v *visit) folds(r run) foldsView {
 		v.Pending = true
 		return foldsView{Result: result, Note: "Evaluating the folds…"}
 	}
+	if err == nil {
+		result = v.recounted(j, result)
+	}
 	return foldsOf(result, err)
+}
+
+// recounted returns a cross-validation with today's number of suspects. Their order stays, so that no card moves
+// while the user reviews them.
+func (v *visit) recounted(j *api.JobStatus, c *crossValidation) *crossValidation {
+	if c == nil || !v.page.Local {
+		return c
+	}
+	counted, err := v.page.crossValidations.get(v.ctx, "count of "+identity(j), v.correctionsVersion(j), func(ctx context.Context, _ *crossValidation) (*crossValidation, time.Duration, error) {
+		open, _ := prepare.Unconfirmed(ctx, j.JobFile, c.found)
+		return &crossValidation{Left: len(open)}, seldom, nil // a table in another place has no version
+	})
+	if v.note(err); counted != nil {
+		c = new(*c)
+		c.Left = counted.Left
+	}
+	return c
 }
 
 // withoutHeldOut says why the page cannot use the held-out predictions of a job with folds, or "".
@@ -156,12 +179,13 @@ func crossValidationOf(ctx context.Context, from runs.Reader, j *api.JobStatus, 
 		return nil, err
 	}
 	p, set := held.Predictions(), dataOf(j)
-	open := p.Suspects()
+	found := p.Suspects()
+	open := found
 	var kept []crossval.Suspect
 	if local {
 		open, kept = prepare.Unconfirmed(ctx, j.JobFile, open)
 	}
-	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), Open: len(open), classes: p.Classes}
+	c := &crossValidation{Folds: held.Folds, Examples: len(p.Examples), Figures: pooledFigures(p), Open: len(open), Left: len(open), classes: p.Classes, found: found}
 	for _, s := range slices.Concat(open, kept) {
 		suggested := lists.Map(s.Suggested, func(name string) int32 { return int32(slices.Index(p.Classes, name)) })
 		c.Suspects = append(c.Suspects, suspect{Score: s.Score, Target: s.Target, index: s.Example, card: card{

@@ -10,6 +10,7 @@ import (
 	"convoy/client"
 	"convoy/internal/apitext"
 	"convoy/internal/evaluate/cautions"
+	"convoy/internal/lists"
 	"convoy/internal/numeric/measure"
 )
 
@@ -25,6 +26,7 @@ type sweepView struct {
 	Trials    []*api.Trial // a page of them, the best first
 	Pager     pager
 	Activity  activity
+	Stopped   list // the first trials that are paused or queued
 	Curves    curves
 }
 
@@ -40,6 +42,10 @@ func (v *visit) sweepNamed(id string) view {
 	}
 	own := "sweep=" + record.Sweep
 	s := sweepView{visit: v, Sweep: record, Activity: v.activity(own), Pager: v.pager(len(record.Trials), pageJobs)}
+	if !record.Ended {
+		q := client.Query{Where: []string{own, "phase=paused|queued"}, Sort: []string{"phase"}, Limit: 2 * pageJobs}
+		s.Stopped = v.search(q, "", s.Activity.version, queuePace)
+	}
 	for i, t := range record.Trials {
 		if t.Outcome.Ended() {
 			s.Ended++
@@ -64,6 +70,39 @@ func (v *visit) sweepNamed(id string) view {
 	}
 	s.Curves = v.curves("Curves of the running and the best trials", drawn).with(metric)
 	return view{record.Sweep, s, slices.Concat([]string{"sweep"}, s.Activity.parts(), []string{"trials"})}
+}
+
+// State returns a trial's outcome. Until it has one, it returns the phase of its job.
+func (s sweepView) State(t *api.Trial) string {
+	all := slices.Concat(s.Activity.Running, s.Activity.Waiting, s.Stopped.Runs())
+	switch r := lists.Find(all, func(r run) bool { return r.Job == t.Job }); {
+	case t.Outcome.Ended() || r.JobStatus == nil:
+	case t.Outcome == api.Outcome_OUTCOME_PENDING || r.Paused():
+		return r.Phase.Name()
+	}
+	return apitext.Outcome(t)
+}
+
+// An obstacle is the reason why some trials wait.
+type obstacle struct {
+	run    // the first of them
+	Others int
+}
+
+// Obstacles says why a sweep does not go on, with the paused trials first. It is empty while a trial trains.
+func (s sweepView) Obstacles() (all []obstacle) {
+	const maxObstacles = 5
+	if len(s.Activity.Running) > 0 || s.Sweep.Ended {
+		return nil
+	}
+	for _, r := range slices.Concat(s.Stopped.Runs(), s.Activity.Waiting) {
+		if i := slices.IndexFunc(all, func(o obstacle) bool { return o.Reason == r.Reason }); i >= 0 {
+			all[i].Others++
+		} else if len(all) < maxObstacles {
+			all = append(all, obstacle{run: r})
+		}
+	}
+	return all
 }
 
 // sumUp chooses the metrics to show, and describes the winner.

@@ -37,9 +37,12 @@ const tryPrefix = "trying "
 // StageTry is the stage in which the model auto cross-validates a network.
 func StageTry(network string) Stage { return Stage(tryPrefix + network) }
 
+// IsTrial reports whether the stage is a StageTry.
+func (s Stage) IsTrial() bool { return strings.HasPrefix(string(s), tryPrefix) }
+
 // Unit returns the noun, in the plural, that the stage counts.
 func (s Stage) Unit() string {
-	if strings.HasPrefix(string(s), tryPrefix) {
+	if s.IsTrial() {
 		return "images"
 	}
 	return cmp.Or(map[Stage]string{

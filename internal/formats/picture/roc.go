@@ -51,7 +51,7 @@ func rocPanel(title string, curves []ROCCurve, percent float64) panel {
 	p := plane{x: axis{low: -percent / 50, high: percent}, y: axis{low: -2, high: 102}}
 	inPercent := func(v Point) Point { return Point{100 * v.X, 100 * v.Y} }
 	chart := p.chart(lists.Map(curves, func(c ROCCurve) Curve {
-		drawn := Curve{Line: upTo(lists.Map(c.Corners, inPercent), percent)}
+		drawn := Curve{Line: Path(lists.Map(c.Corners, inPercent)).UpTo(percent)}
 		if c.Working != nil && inPercent(*c.Working).X <= percent {
 			drawn.Best = new(inPercent(*c.Working))
 		}
@@ -63,12 +63,12 @@ func rocPanel(title string, curves []ROCCurve, percent float64) panel {
 	return panel{Chart: chart, title: title, xLabel: "false positive rate (1 − specificity), %", guide: p.places(Path{{0, 0}, {percent, percent}})}
 }
 
-// upTo cuts a line off at x. The X of its points ascends from 0.
-func upTo(line Path, x float64) Path {
-	i := slices.IndexFunc(line, func(p Point) bool { return p.X > x })
+// UpTo cuts a path off at x, in place. The X of its points ascends from 0.
+func (path Path) UpTo(x float64) Path {
+	i := slices.IndexFunc(path, func(p Point) bool { return p.X > x })
 	if i < 0 {
-		return line
+		return path
 	}
-	a, b := line[i-1], line[i]
-	return append(line[:i], Point{x, a.Y + (b.Y-a.Y)*(x-a.X)/(b.X-a.X)})
+	a, b := path[i-1], path[i]
+	return append(path[:i], Point{x, a.Y + (b.Y-a.Y)*(x-a.X)/(b.X-a.X)})
 }

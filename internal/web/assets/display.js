@@ -31,6 +31,10 @@ function displayHash() {
 }
 const inHash = (...words) => words.find(word => location.hash.split(/[#,]/).includes(word));
 display({ theme: inHash("light", "dark"), size: inHash("projector") });
+addEventListener("hashchange", ({ oldURL }) => {
+  const removed = !location.hash && new URL(oldURL).hash.includes("projector");
+  display({ theme: inHash("light", "dark"), size: removed ? "" : inHash("projector") });
+});
 
 addEventListener("DOMContentLoaded", () => {
   display({});

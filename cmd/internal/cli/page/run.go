@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -17,15 +18,16 @@ import (
 
 // OfRun is the web UI of a run or a sweep that this process trains.
 type OfRun struct {
-	page *web.Page
-	// Stop sends the final state to open browser tabs, and ends the server. It may be called again.
-	Stop func() error
+	Preparation *web.Preparation // is shown until ShowCluster
+
+	page    *web.Page
+	cluster *web.Page // nil before ShowCluster
+	stop    func() error
 }
 
-// ServeRun serves the web UI of a run's cluster. Before the cluster ends, call Stop or Stay.
-func (p *Personal) ServeRun(ctx context.Context, cl *client.Client) *OfRun {
-	page := web.New(cl)
-	page.OpenOnRun, page.Local = true, true
+// ServeRun serves the web UI of a run that is being prepared. Before its cluster ends, call Stop or Stay.
+func (p *Personal) ServeRun(ctx context.Context) *OfRun {
+	preparation, page := web.NewPreparation()
 	stopped, served := make(chan struct{}), make(chan error, 1)
 	go func() {
 		served <- p.Beside(context.WithoutCancel(ctx), auth.ForSecrets(p.Secrets, p.Person, page), func(context.Context) error {
@@ -33,10 +35,26 @@ func (p *Personal) ServeRun(ctx context.Context, cl *client.Client) *OfRun {
 			return nil
 		}, page.Finish)
 	}()
-	return &OfRun{page, sync.OnceValue(func() error {
+	return &OfRun{Preparation: preparation, page: page, stop: sync.OnceValue(func() error {
 		close(stopped)
 		return <-served
 	})}
+}
+
+// ShowCluster makes the page show the run's cluster, which has its job or its sweep.
+func (r *OfRun) ShowCluster(cl *client.Client) {
+	r.cluster = web.New(cl)
+	r.cluster.OpenOnRun, r.cluster.Local = true, true
+	r.page.HandOver(r.cluster, nil)
+}
+
+// Stop sends the final state to open browser tabs, and ends the server. If the run has not started, they show
+// result, unless that is nil. Stop may be called again.
+func (r *OfRun) Stop(result error) error {
+	if result != nil {
+		r.Preparation.Fail(result)
+	}
+	return r.stop()
 }
 
 // Wanted reports whether a person has typed the command and has the page open. Nothing else may keep a finished
@@ -50,7 +68,7 @@ func (r *OfRun) Stay(dir string, folders map[string]string) {
 	next := web.ReadOnly(runs.NewFolders(dir))
 	next.OpenOnRun, next.Local = true, true
 	next.Dedicate()
-	r.page.HandOver(next, folders)
+	cmp.Or(r.cluster, r.page).HandOver(next, folders)
 }
 
 // Wait returns when ctx ends, or when no browser has had the page open for some seconds. Following a link takes less.

@@ -48,7 +48,7 @@ type monitoring struct {
 	estimate train.Estimated   // the zero value if there is none
 	dir      string            // of the run or the sweep, once it has started
 	folders  map[string]string // of the jobs and the sweep, by their IDs
-	staying  *page.OfRun       // the web UI, if it outlasts the cluster
+	page     *runPage          // nil without a web UI
 	// These are set while the cluster runs.
 	ctx    context.Context
 	client *client.Client
@@ -69,8 +69,8 @@ func (m *monitoring) attach(c *cobra.Command) {
 }
 
 // start sets the hooks of o. It opens the ports first, so that a port conflict does not leave a run
-// folder behind.
-func (m *monitoring) start(o *train.Options) (stop func(), err error) {
+// folder behind. stop takes the result of the command.
+func (m *monitoring) start(o *train.Options) (stop func(context.Context, error), err error) {
 	c := m.c
 	if err := cmp.Or(m.probes.Check(m.security), m.security.CheckLocal("--metrics-listen", m.probes.Metrics)); err != nil {
 		return nil, err
@@ -93,43 +93,18 @@ func (m *monitoring) start(o *train.Options) (stop func(), err error) {
 		stopProbes()
 	}
 	if !m.web && !m.http.Fixed() {
-		return withoutPage, nil
+		return func(context.Context, error) { withoutPage() }, nil
 	}
 	web, err := m.http.OpenPersonal(nil)
 	if err != nil {
 		withoutPage()
 		return nil, err
 	}
-	o.Around = func(ctx context.Context, cl *client.Client, train func(context.Context) error) error {
-		m.meter.Close()
-		web.Announce(c)
-		served := web.ServeRun(ctx, cl)
-		err := m.around(ctx, cl, train)
-		if err == nil && served.Wanted(c) {
-			served.Stay(m.dir, m.folders)
-			m.staying = served
-			return nil
-		}
-		if m.dir != "" {
-			cli.Note(c, fmt.Sprintf("the page has ended with the training: open it again with `%s`", platform.Coordinator("job", "web", platform.Operand(m.dir))))
-		}
-		return cmp.Or(err, served.Stop())
-	}
-	return func() {
-		if m.staying != nil {
-			_ = m.staying.Stop() // the command has its result
-		}
-		web.Close()
+	m.page, o.Around = &runPage{listener: web}, m.aroundWithPage
+	return func(ctx context.Context, result error) {
+		m.closePage(ctx, result)
 		withoutPage()
 	}, nil
-}
-
-// linger keeps the web UI open after the result is printed, if a person is looking at it.
-func (m *monitoring) linger(ctx context.Context) {
-	if m.staying != nil {
-		cli.Note(m.c, "the page stays open until you close it in the browser, or press Ctrl-C")
-		m.staying.Wait(ctx)
-	}
 }
 
 // around ends the reporters after train, so a webhook's receiver finds the model written.
@@ -161,6 +136,9 @@ func (m *monitoring) replaceSteps(next progress.Progress) {
 func (m *monitoring) show(event train.Event) {
 	m.showing.Lock()
 	defer m.showing.Unlock()
+	if m.page != nil {
+		m.showOnPage(event)
+	}
 	if p, ok := event.(train.Progress); ok {
 		m.meter.Show(p.What, progress.Unit(p.Unit), p.Done, p.Total)
 		return
@@ -218,7 +196,7 @@ func (m *monitoring) withLocalAdvice(s *api.JobStatus) *api.JobStatus {
 	}
 	s = proto.CloneOf(s)
 	s.Reason = fmt.Sprintf("paused: %spress Ctrl-C and continue later with `%s`",
-		text.If(m.web || m.http.Fixed(), "press Resume on the page, or "), platform.Coordinator("train", "--resume", m.dir))
+		text.If(m.page != nil, "press Resume on the page, or "), platform.Coordinator("train", "--resume", m.dir))
 	return s
 }
 

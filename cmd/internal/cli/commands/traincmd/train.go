@@ -212,11 +212,9 @@ func (f *trainFlags) train(ctx context.Context, c *cobra.Command, o train.Option
 	if err != nil {
 		return err
 	}
-	defer stop()
 	share(&o)
-	if err = f.trainAndPrint(ctx, c, o); err == nil {
-		f.monitor.linger(ctx)
-	}
+	err = f.trainAndPrint(ctx, c, o)
+	stop(ctx, err)
 	return err
 }
 
