@@ -298,7 +298,7 @@ race-all: ## make race for all packages, also those of the command line, the web
 
 .PHONY: browser
 browser: build selection ## the web UI in Chromium, on a cluster whose leader is killed; needs Linux
-	$(CHANGED) -reads "tools/browser internal/web infer/inferhttp internal/formats/picture" $@ go -C tools/browser test -vet=off -count=1 .
+	$(CHANGED) -reads "tools/browser internal/web infer/inferhttp internal/formats/picture" $@ go -C tools/browser test -vet=off -count=1 -timeout 30m .
 
 .PHONY: screenshots
 screenshots: build ## docs/images: pictures of the web UI during real training

@@ -290,7 +290,11 @@ func (b *tab) hasStopped(why string) {
 }
 
 func (u formUser) outlivesItsLink() {
-	u.visit(u.link("ada", "--valid", "8s") + "submit")
+	for seconds, loaded := 3, false; !loaded; seconds *= 2 { // a slow machine needs a longer link
+		u.visit(u.link("ada", "--valid", fmt.Sprint(seconds, "s")) + "submit")
+		u.until(`typeof proberFor == "undefined" || prober`) // the page or its worker was refused, or both have arrived
+		loaded = u.value(`typeof prober`) == "object"
+	}
 	u.typeText("# before the end")
 	u.hasStopped("the link expired")
 	u.shows("#connection", "Your text is kept")
