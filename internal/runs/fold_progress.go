@@ -45,7 +45,7 @@ func (r *folder) foldFolders() (folds []*folder) {
 // FoldProgress is the progress of a whole cross-validation: its folds, and the job of its final model.
 type FoldProgress struct {
 	Folds, Trained int
-	Current        *api.JobStatus // the first fold that is training, or nil if none is, or if the final model is
+	Current        *api.JobStatus // the first fold that trains or was stopped midway; nil if there is none, or if the final model trains
 	Number         int            // of that fold, from 1
 	Done           float64        // share of the work, from 0 to 1
 	Left           time.Duration  // 0 if it is unknown, or if nothing trains
@@ -77,7 +77,8 @@ func (m *WorkMeter) WithFolds(s *api.JobStatus, folds []*api.JobStatus, count in
 		case fold.Phase == api.Phase_PHASE_FINISHED:
 			p.Trained++
 			tookSeconds, tookWork = tookSeconds+time.Duration(fold.EndedUnixNanos-fold.StartedUnixNanos).Seconds(), tookWork+foldWork
-		case fold.Phase.Running() && p.Current == nil && s.SecondsLeft == 0:
+		case p.Current != nil || s.SecondsLeft > 0:
+		case fold.Phase.Running() || fold.Step > 0:
 			p.Current = fold
 			p.Number, _ = strconv.Atoi(strings.TrimPrefix(fold.Job, rundir.FoldOf(fold.Job)+"-fold"))
 		}
@@ -87,7 +88,7 @@ func (m *WorkMeter) WithFolds(s *api.JobStatus, folds []*api.JobStatus, count in
 	if work < enoughWork && tookWork > 0 {
 		seconds, work = tookSeconds, tookWork
 	}
-	if work > 0 && (training > 0 || p.Current != nil) {
+	if work > 0 && (training > 0 || p.Current.GetPhase().Running()) {
 		left := max(longest, (total-done)*seconds/work/float64(max(1, training)))
 		p.Left = time.Duration(left * float64(time.Second))
 	}

@@ -28,6 +28,7 @@ func TestTheProgressOfFolds(t *testing.T) {
 		"the first fold":           {queued, []*api.JobStatus{running("a-fold1", 50, 15)}, 0, 1, 0.375 / 4, 145},
 		"two folds at a time":      {queued, []*api.JobStatus{running("a-fold1", 50, 15), running("a-fold2", 50, 15)}, 0, 1, 0.75 / 4, 65},
 		"a fold without a speed":   {queued, []*api.JobStatus{finished(0), running("a-fold2", 0, 0)}, 1, 2, 0.75 / 4, 130},
+		"a paused fold":            {queued, []*api.JobStatus{finished(0), {Job: "a-fold2", Phase: api.Phase_PHASE_PAUSED, Step: 50, Steps: 100}}, 1, 2, 1.125 / 4, 0},
 		"no job trains":            {queued, []*api.JobStatus{finished(0)}, 1, 0, 0.75 / 4, 0},
 		"the final model, at last": {running("a", 50, 20), []*api.JobStatus{finished(0), finished(1), finished(2), finished(3)}, 4, 0, 3.5 / 4, 20},
 	} {

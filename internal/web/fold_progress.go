@@ -30,7 +30,7 @@ func (v *visit) withFolds(r run) run {
 	return r
 }
 
-// Training returns the job whose steps the figures count: a fold while that trains, and otherwise the job itself.
+// Training returns the job whose steps the figures count: a fold until that has finished, and otherwise the job itself.
 func (r run) Training() *api.JobStatus {
 	if r.Folds != nil && r.Folds.Current != nil {
 		return r.Folds.Current

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -42,10 +43,6 @@ func (v *visit) sweepNamed(id string) view {
 	}
 	own := "sweep=" + record.Sweep
 	s := sweepView{visit: v, Sweep: record, Activity: v.activity(own), Pager: v.pager(len(record.Trials), pageJobs)}
-	if !record.Ended {
-		q := client.Query{Where: []string{own, "phase=paused|queued"}, Sort: []string{"phase"}, Limit: 2 * pageJobs}
-		s.Stopped = v.search(q, "", s.Activity.version, queuePace)
-	}
 	for i, t := range record.Trials {
 		if t.Outcome.Ended() {
 			s.Ended++
@@ -53,6 +50,11 @@ func (v *visit) sweepNamed(id string) view {
 		if i+1 == int(record.Winner) {
 			s.Winner = t
 		}
+	}
+	version := fmt.Sprint(s.Activity.version, " ", s.Ended) // a short trial may start and end between two lists
+	if !record.Ended {
+		q := client.Query{Where: []string{own, "phase=paused|queued"}, Sort: []string{"phase"}, Limit: 2 * pageJobs}
+		s.Stopped = v.search(q, "", version, queuePace)
 	}
 	metric := cmp.Or(record.Plan.GetMetric(), measure.Accuracy)
 	s.sumUp(metric)
@@ -62,7 +64,7 @@ func (v *visit) sweepNamed(id string) view {
 	})[s.Pager.From:s.Pager.End]
 
 	drawn := slices.Clone(s.Activity.Running[:min(len(s.Activity.Running), maxRuns/2)])
-	best := v.search(client.Query{Where: []string{own, "step>0"}, Sort: []string{sort}, Limit: maxRuns}, "", s.Activity.version, tablePace)
+	best := v.search(client.Query{Where: []string{own, "step>0"}, Sort: []string{sort}, Limit: maxRuns}, "", version, tablePace)
 	for _, j := range best.Jobs {
 		if !contains(drawn, j.Job) {
 			drawn = append(drawn, run{JobStatus: j, Index: len(drawn)})

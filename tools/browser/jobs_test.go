@@ -290,7 +290,7 @@ func (c *jobsCluster) filter(plain, pooled string) {
 func (c *jobsCluster) stallASweep() {
 	blocker := c.submit(endless, c.key("ada")) // it keeps the only worker busy
 	file := jobFile(c.t, linearModel("search", c.set, 3)+"epochs: 2\nsweep: {method: grid, parameters: {optimizer.lr: [0.01, 0.1]}}\n")
-	id := c.asAda("job", "sweep", "submit", file)
+	id := c.asAda("job", "sweep", file)
 	var sweep struct {
 		Trials []struct{ Job string }
 		Winner struct{ Job string }
@@ -304,6 +304,7 @@ func (c *jobsCluster) stallASweep() {
 	c.shows("#trial-"+sweep.Trials[0].Job, "finished")
 	c.shows("#obstacles", paused+": paused. The sweep cannot end until")
 	c.shows("#trial-"+paused+" .badge", "paused")
+	c.until(`document.querySelectorAll("#obstacles a").length == 1`)
 	c.picture("sweep-stalled")
 
 	c.asAda("job", "resume", paused)
