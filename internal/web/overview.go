@@ -84,13 +84,15 @@ func conditions(filter string) (where []string) {
 	phases := []string{"phase=finished|failed|cancelled|suspect"}
 	for c := range strings.SplitSeq(filter, ",") {
 		if c = strings.TrimSpace(c); strings.ContainsAny(c, "=<>~") {
-			if where = append(where, c); strings.HasPrefix(strings.ToLower(c), "phase") {
+			where = append(where, c)
+			if strings.HasPrefix(strings.ToLower(c), "phase") {
 				phases = nil
 			}
 			continue
 		}
 		for word := range strings.FieldsSeq(c) {
-			if where = append(where, query.Text+"~"+word); query.IsPhase(word) {
+			where = append(where, query.Text+"~"+word)
+			if query.IsPhase(word) {
 				phases = nil
 			}
 		}
