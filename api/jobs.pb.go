@@ -811,8 +811,11 @@ type ClusterStatus struct {
 	Workers           []*WorkerStatus        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
 	ArithmeticVersion uint32                 `protobuf:"varint,6,opt,name=arithmetic_version,json=arithmeticVersion,proto3" json:"arithmetic_version,omitempty"`
 	Uid               string                 `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"` // unique ID of this cluster, empty until its first leader has created it
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// How many more coordinators may fail before the cluster loses its majority. Voters that do not
+	// answer, or that lag, count as failed. Unset unless the leader has answered.
+	SurvivableFailures *uint32 `protobuf:"varint,8,opt,name=survivable_failures,json=survivableFailures,proto3,oneof" json:"survivable_failures,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -892,6 +895,13 @@ func (x *ClusterStatus) GetUid() string {
 		return x.Uid
 	}
 	return ""
+}
+
+func (x *ClusterStatus) GetSurvivableFailures() uint32 {
+	if x != nil && x.SurvivableFailures != nil {
+		return *x.SurvivableFailures
+	}
+	return 0
 }
 
 type AddReplicaRequest struct {
@@ -1051,20 +1061,22 @@ func (x *TransferLeaderRequest) GetFrom() string {
 }
 
 type ReplicaStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // gRPC
-	RaftAddress   string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
-	Reachable     bool                   `protobuf:"varint,4,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	Nats          bool                   `protobuf:"varint,5,opt,name=nats,proto3" json:"nats,omitempty"`       // connected to NATS
-	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`          // job of which the replica holds a state
-	Step          uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`       // the state that it holds
-	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`  // why the replica is unhealthy, empty if it is healthy
-	Stage         string                 `protobuf:"bytes,9,opt,name=stage,proto3" json:"stage,omitempty"`      // joining, ready or voter; empty if it is not a member
-	Release       string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"` // empty if it does not say
-	Page          *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`      // unset if it serves none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address        string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // gRPC
+	RaftAddress    string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
+	Reachable      bool                   `protobuf:"varint,4,opt,name=reachable,proto3" json:"reachable,omitempty"`
+	Nats           bool                   `protobuf:"varint,5,opt,name=nats,proto3" json:"nats,omitempty"`                                             // connected to NATS
+	Job            string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`                                                // job of which the replica holds a state
+	Step           uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                                             // the state that it holds
+	Problem        string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                                        // why the replica is unhealthy, empty if it is healthy
+	Stage          string                 `protobuf:"bytes,9,opt,name=stage,proto3" json:"stage,omitempty"`                                            // joining, ready or voter; empty if it is not a member
+	Release        string                 `protobuf:"bytes,90,opt,name=release,proto3" json:"release,omitempty"`                                       // empty if it does not say
+	Page           *WebPage               `protobuf:"bytes,105,opt,name=page,proto3" json:"page,omitempty"`                                            // unset if it serves none
+	LagSeconds     float64                `protobuf:"fixed64,106,opt,name=lag_seconds,json=lagSeconds,proto3" json:"lag_seconds,omitempty"`            // for how long it has been behind the leader's log; 0 if it keeps up
+	MissingEntries uint64                 `protobuf:"varint,107,opt,name=missing_entries,json=missingEntries,proto3" json:"missing_entries,omitempty"` // entries of the leader's log that it has not confirmed; 0 if it keeps up
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReplicaStatus) Reset() {
@@ -1172,6 +1184,20 @@ func (x *ReplicaStatus) GetPage() *WebPage {
 		return x.Page
 	}
 	return nil
+}
+
+func (x *ReplicaStatus) GetLagSeconds() float64 {
+	if x != nil {
+		return x.LagSeconds
+	}
+	return 0
+}
+
+func (x *ReplicaStatus) GetMissingEntries() uint64 {
+	if x != nil {
+		return x.MissingEntries
+	}
+	return 0
 }
 
 // WebPage says where a coordinator serves the page for browsers.
@@ -3279,7 +3305,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\vRowsRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\"\x10\n" +
-	"\x0eClusterRequest\"\xff\x01\n" +
+	"\x0eClusterRequest\"\xcd\x02\n" +
 	"\rClusterStatus\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -3287,7 +3313,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\breplicas\x18\x04 \x03(\v2\x18.convoy.v1.ReplicaStatusR\breplicas\x121\n" +
 	"\aworkers\x18\x05 \x03(\v2\x17.convoy.v1.WorkerStatusR\aworkers\x12-\n" +
 	"\x12arithmetic_version\x18\x06 \x01(\rR\x11arithmeticVersion\x12\x10\n" +
-	"\x03uid\x18\a \x01(\tR\x03uid\"`\n" +
+	"\x03uid\x18\a \x01(\tR\x03uid\x124\n" +
+	"\x13survivable_failures\x18\b \x01(\rH\x00R\x12survivableFailures\x88\x01\x01B\x16\n" +
+	"\x14_survivable_failures\"`\n" +
 	"\x11AddReplicaRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -3296,7 +3324,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\";\n" +
 	"\x15TransferLeaderRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\tR\x04from\"\xa6\x02\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"\xf0\x02\n" +
 	"\rReplicaStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12!\n" +
@@ -3308,7 +3336,10 @@ const file_jobs_proto_rawDesc = "" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x14\n" +
 	"\x05stage\x18\t \x01(\tR\x05stage\x12\x18\n" +
 	"\arelease\x18Z \x01(\tR\arelease\x12&\n" +
-	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\"t\n" +
+	"\x04page\x18i \x01(\v2\x12.convoy.v1.WebPageR\x04page\x12\x1f\n" +
+	"\vlag_seconds\x18j \x01(\x01R\n" +
+	"lagSeconds\x12'\n" +
+	"\x0fmissing_entries\x18k \x01(\x04R\x0emissingEntries\"t\n" +
 	"\aWebPage\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
@@ -3777,6 +3808,7 @@ func file_jobs_proto_init() {
 	file_sweep_proto_init()
 	file_jobs_proto_msgTypes[5].OneofWrappers = []any{}
 	file_jobs_proto_msgTypes[6].OneofWrappers = []any{}
+	file_jobs_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

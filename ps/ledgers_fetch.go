@@ -1,7 +1,6 @@
 package ps
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 
 	"convoy/api"
 	"convoy/internal/cluster/ledger"
+	"convoy/internal/cluster/rpc"
 )
 
 // fetchRows downloads a job's ledger rows for the steps [firstStep, endStep)
@@ -30,8 +30,8 @@ func (l *ledgerStore) fetchRows(jobID string, firstStep, endStep uint64, accept 
 }
 
 func (l *ledgerStore) fetchRowsFrom(address, jobID string, firstStep, endStep uint64) ([]*api.LedgerRow, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, 10*time.Second)
-	defer cancel()
+	ctx, resetTimer, stop := rpc.WithIdleTimeout(l.ctx, 10*time.Second)
+	defer stop()
 	client, err := l.members.client(address)
 	if err != nil {
 		return nil, err
@@ -50,6 +50,7 @@ func (l *ledgerStore) fetchRowsFrom(address, jobID string, firstStep, endStep ui
 			return nil, err
 		}
 		rows = append(rows, row)
+		resetTimer()
 	}
 	return rows, nil
 }

@@ -46,9 +46,11 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 	}
 	asked.Wait()
 	for i, m := range members {
+		lag := s.node.LagOf(m.ID)
+		rows[i].LagSeconds, rows[i].MissingEntries = lag.Duration.Seconds(), lag.MissingEntries
 		if responses[i] != nil {
 			fillReplicaStatus(rows[i], m, responses[i], jobID)
-			rows[i].Problem = cmp.Or(describeWhoCannotReach(responses[i], responses), rows[i].Problem)
+			rows[i].Problem = cmp.Or(describeWhoCannotReach(responses[i], responses), rows[i].Problem, describeLag(m, lag))
 		}
 	}
 	return rows

@@ -9,6 +9,7 @@ import (
 	"convoy/internal/apitext"
 	"convoy/internal/cluster/metrics"
 	"convoy/ps/allocator"
+	"convoy/ps/raftnode"
 )
 
 // These constants limit how many jobs get their own Prometheus time series,
@@ -54,6 +55,12 @@ func (s *statusReporter) clusterMetricsIfLeader() *metrics.ClusterSnapshot {
 	reports := s.control.WebhookStatus()
 	shown, phases := selectJobsForMetrics(s.control.Jobs(), time.Now())
 	c := &metrics.ClusterSnapshot{JobCountByPhase: phases, WorkerCounts: workers, VoterCount: len(voters), WebhookEnabled: reports.Enabled, PendingWebhookCount: reports.PendingCalls}
+	members := s.members.Members()
+	c.LagByCoordinator = map[string]time.Duration{}
+	for _, m := range members {
+		c.LagByCoordinator[m.ID] = s.node.LagOf(m.ID).Duration
+	}
+	c.SurvivableFailures = survivableFailures(members, func(m raftnode.Member) bool { return c.LagByCoordinator[m.ID] == 0 })
 	machines := apitext.OnePerMachine(rows)
 	c.Machines = machines[:min(len(machines), maxMachinesInMetrics)]
 	for _, r := range shown {

@@ -186,6 +186,12 @@ func (s *statusReporter) ClusterStatus(ctx context.Context) *api.ClusterStatus {
 		members = []raftnode.Member{s.node.Self()}
 	}
 	c.Replicas = s.replicaStatuses(ctx, members, running, c.Leader)
+	if c.Leader == s.cfg.ReplicaID {
+		c.SurvivableFailures = new(uint32(survivableFailures(members, func(m raftnode.Member) bool {
+			row := c.Replicas[slices.Index(members, m)]
+			return row.Reachable && row.Stage == memberStageVoter && row.LagSeconds == 0
+		})))
+	}
 	return c
 }
 

@@ -42,6 +42,26 @@ groups:
           summary: Coordinator {{ $labels.instance }} does not answer.
           remedy: Read the end of its log and start it again. Replace a lost machine with `coordinator cluster remove` and `coordinator cluster add`.
 
+      # A coordinator that is down lags too, so this alert waits longer than the one above.
+      - alert: ConvoyCoordinatorLags
+        expr: min by (cluster, coordinator) (min_over_time(convoy_coordinator_lag_seconds[3m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Coordinator {{ $labels.coordinator }} has been behind the leader's log for five minutes.
+          remedy: Run `coordinator cluster status` twice to see whether it catches up. If not, check its disk and its network link.
+
+      # With one or two voters, a cluster never survives a failure.
+      - alert: ConvoyNoSpareCoordinator
+        expr: |
+          max by (cluster) (max_over_time(convoy_survivable_failures[3m])) == 0
+          and on (cluster) max_over_time(convoy_voters[3m]) > 2
+        for: 7m
+        labels: {severity: critical}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} stops if one more coordinator fails.
+          remedy: Run `coordinator cluster status`, and repair the coordinators that have a problem.
+
       - alert: ConvoyDiskLow
         expr: convoy_disk_free_bytes < 2 * convoy_disk_min_free_bytes
         for: 5m

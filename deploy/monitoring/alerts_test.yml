@@ -90,6 +90,35 @@ tests:
           - {labels: '{alertname="ConvoyNoLeader", cluster="c"}', value: 1}
           - {labels: '{alertname="ConvoyCoordinatorDown", cluster="c", instance="a"}', value: 1}
 
+  - name: a lag fires across an election, and a short one is quiet
+    interval: 1m
+    input_series:
+      - {series: 'convoy_coordinator_lag_seconds{cluster="c", instance="a", coordinator="slow"}', values: 0 60+60x2 stale}
+      - {series: 'convoy_coordinator_lag_seconds{cluster="c", instance="b", coordinator="slow"}', values: _x5 30+60x9 0x9}
+      - {series: 'convoy_coordinator_lag_seconds{cluster="c", instance="b", coordinator="restarted"}', values: _x5 0 30 90 0x17}
+      - {series: 'convoy_survivable_failures{cluster="c", instance="a"}', values: 1 0x2 stale}
+      - {series: 'convoy_survivable_failures{cluster="c", instance="b"}', values: _x5 0x9 1x9}
+      - {series: 'convoy_voters{cluster="c", instance="a"}', values: 3x3 stale}
+      - {series: 'convoy_voters{cluster="c", instance="b"}', values: _x5 3x19}
+      - {series: 'convoy_survivable_failures{cluster="single", instance="d"}', values: 0x25}
+      - {series: 'convoy_voters{cluster="single", instance="d"}', values: 1x25}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="ConvoyCoordinatorLags", cluster="c"}', value: 1}
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="ConvoyCoordinatorLags", cluster="c"}', value: 1}
+          - {labels: '{alertname="ConvoyNoSpareCoordinator", cluster="c"}', value: 1}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: []
+
   - name: a disk fills up
     interval: 1m
     input_series:

@@ -25,7 +25,7 @@ func (s *shardService) PutNames(ctx context.Context, list *api.NameList) (*api.P
 	if _, err := s.StoreNames(ctx, list); err != nil {
 		return nil, err
 	}
-	return &api.PutNamesResponse{}, s.callAllAndAwaitQuorum(ctx, peerCallTimeout, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c peerStoreClient) error {
+	return &api.PutNamesResponse{}, s.callAllAndAwaitQuorum(ctx, quorumWriteTimeout, "the file names are stored", "submit a job with the data set again", func(ctx context.Context, c peerStoreClient) error {
 		_, err := c.StoreNames(ctx, list)
 		return err
 	})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -16,6 +15,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/cluster/metrics"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/cluster/shardpatch"
 	"convoy/internal/data/core"
 	"convoy/internal/lists"
@@ -222,10 +222,8 @@ func (s *shardService) fetchShardsAsPatches(ctx context.Context, m core.Manifest
 }
 
 func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, shards []core.Shard, bases []core.Manifest) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	idleTimer := time.AfterFunc(peerCallTimeout, cancel)
-	defer idleTimer.Stop()
+	ctx, resetTimer, stop := rpc.WithIdleTimeout(ctx, s.transferTimeout.Scale(peerCallTimeout))
+	defer stop()
 	patches, err := c.FetchPatches(ctx, &api.FetchPatchesRequest{Shards: digestsOf(shards), Manifests: digestsOf(bases)})
 	if err != nil {
 		return err
@@ -248,7 +246,7 @@ func (s *shardService) fetchPatchesFrom(ctx context.Context, c peerStoreClient, 
 			}
 			s.cfg.Metrics.CountRefetchedObjects(metrics.LabelShard, 1)
 		}
-		idleTimer.Reset(peerCallTimeout)
+		resetTimer()
 	}
 }
 

@@ -213,15 +213,20 @@ func (s *shardService) fetchShard(ctx context.Context, shardDigest digest.Sum) e
 	})
 }
 
-// fetchFromAnyPeer calls fetch with each of the other coordinators in turn, until one call succeeds.
+// fetchFromAnyPeer calls fetch with each of the other coordinators in turn, until one call succeeds. A
+// call that times out makes the timeout of later calls longer, in case the link is slow.
 func (s *shardService) fetchFromAnyPeer(ctx context.Context, description string, fetch func(context.Context, peerStoreClient) error) error {
 	errs := []error{errors.New("no other coordinator has it")}
 	for _, m := range s.otherMembers() {
 		c, err := s.storeClientFor(m)
 		if err == nil {
-			callCtx, cancel := context.WithTimeout(ctx, peerCallTimeout)
+			startedAt, timeout := time.Now(), s.transferTimeout.Scale(peerCallTimeout)
+			callCtx, cancel := context.WithTimeout(ctx, timeout)
 			err = fetch(callCtx, c)
 			cancel()
+			if elapsed := time.Since(startedAt); err == nil || elapsed >= timeout {
+				s.transferTimeout.Record(elapsed, timeout)
+			}
 		}
 		if err == nil {
 			return nil

@@ -16,6 +16,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/cluster/shardstore"
 	"convoy/internal/data/core"
 	"convoy/internal/formats/rundir"
@@ -42,6 +43,7 @@ type shardService struct {
 	builtinManifestDigest digest.Sum                              // identifies the built-in digits dataset
 	antiEntropyTrigger    chan struct{}                           // wakes runShardAntiEntropy to fetch missing shards
 	lastMissingShardCheck atomic.Pointer[missingShardCheckResult] // the last check for missing shards; nil before the first
+	transferTimeout       rpc.AdaptiveTimeout                     // scales peerCallTimeout for downloads from other coordinators
 	// fileRemovalMu keeps garbage collection apart from writes. Removing files takes the write lock.
 	// Storing a manifest or a list of file names takes the read lock.
 	fileRemovalMu  sync.RWMutex

@@ -43,6 +43,10 @@
 // start an election. If a whole host vanishes, Raft's election timeout detects
 // the failure.
 //
+// No timeout assumes a fast link: an RPC's deadline follows its bytes
+// (deadlines.go). Entries travel in batches of limited size, and the leader
+// records how far each follower lags (replication.go).
+//
 // An idle cluster sends fewer messages, with the same timeouts. Without a job,
 // processes tick every 750 ms, and the leader delays AppendEntries RPCs that
 // carry nothing new (quiescence.go).

@@ -77,7 +77,7 @@ const walSegmentBytes = 1 << 20
 var ErrNotLeader = errors.New("this replica does not lead")
 
 // A Node is a running Raft node with its log, snapshots and transport. Its
-// methods are safe for concurrent use. Open sets all fields above reloadMu, and
+// methods are safe for concurrent use. Open sets all fields above dialedConns, and
 // they do not change afterwards.
 type Node struct {
 	cfg             Config
@@ -103,6 +103,10 @@ type Node struct {
 	// lastLogIndexAtOpen is the index of the last entry in the Raft log when
 	// the node was opened, or 0 if the log was empty.
 	lastLogIndexAtOpen uint64
+
+	// dialedConns has the open connections of this node's outgoing RPCs.
+	dialedConns connSet
+	replication replicationProgress
 
 	// reloadMu serialises the read-modify-write updates of Raft's reloadable
 	// configuration.
@@ -144,6 +148,7 @@ func Open(cfg Config, env Environment) (*Node, error) {
 		return nil, errors.Join(withRecoveryAdvice(env.DataDir, err), store.Close())
 	}
 	n := &Node{cfg: cfg, env: env, logStore: store, snapshots: snapshots, snapshotIndexAtOpen: snapshotIndex, lastLogIndexAtOpen: lastLogIndex}
+	n.replication.byFollower = map[raft.ServerID]*followerProgress{}
 	n.addressBook = newAddressBook(n.Self(), cfg, env)
 	transport := n.openTransport(logger)
 	if err := n.startRaft(transport, snapshots, logger); err != nil {
@@ -317,5 +322,8 @@ func (n *Node) Close() error {
 	// quiescence delays.
 	n.SetIdle(false)
 	n.drainRequests()
+	// Raft's shutdown also waits for running RPCs, which may take minutes on a
+	// slow link.
+	n.dialedConns.closeAll()
 	return errors.Join(n.raft.Shutdown().Error(), n.transportCloser.Close(), n.logStore.Close())
 }

@@ -23,7 +23,7 @@ func (n *Node) Propose(ctx context.Context, command []byte) error {
 	if len(command) > maxEntryBytes {
 		return fmt.Errorf("an entry of %d bytes is too long, the limit is %d: shorten the job file", len(command), maxEntryBytes)
 	}
-	wait := 5 * time.Second
+	wait := 5*time.Second + time.Duration(len(command))*timePerByte
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline))
 	}

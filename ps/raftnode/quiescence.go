@@ -96,7 +96,7 @@ func (q *quiescence) endedChan() <-chan struct{} {
 // is quiescent (idle), it delays RPCs that tell the follower nothing new.
 func (t peerTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	req = withRecipientLabel(t.node, id, req)
-	return t.node.logStore.quiescence.throttleAppend(id, req, t.node.electionTimeout(), func() error { return t.NetworkTransport.AppendEntries(id, to, req, resp) })
+	return t.node.logStore.quiescence.throttleAppend(id, req, t.node.electionTimeout(), func() error { return t.appendInBatches(id, to, req, resp) })
 }
 
 // throttleAppend runs call, which sends the AppendEntries request req. While

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/system/platform"
 )
 
@@ -21,17 +22,19 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 		n.transportCloser = t
 		return t
 	}
-	listener := &connTrackingListener{Listener: n.cfg.Listener, openConns: map[net.Conn]struct{}{}}
+	listener := &connTrackingListener{Listener: n.cfg.Listener}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  tcpStreamLayer{tlsListener{listener, n.cfg.TLSKeyRing, logger}, advertisedAddr(self), n.addressBook},
+		Stream: &tcpStreamLayer{
+			Listener: tlsListener{listener, n.cfg.TLSKeyRing, logger}, advertisedAddr: advertisedAddr(self), addressBook: n.addressBook, dialedConns: &n.dialedConns,
+		},
 		MaxPool: maxPooledConns,
 		// Disable pipelining, because a full AppendEntries pipeline can
 		// deadlock (hashicorp/raft #612).
 		MaxRPCsInFlight: 1,
-		Timeout:         2 * time.Second,
+		Timeout:         baseRPCTimeout,
 		Logger:          logger,
 	})
-	n.transportCloser, n.peerTransport = connClosingTransport{t, listener}, peerTransport{t, n}
+	n.transportCloser, n.peerTransport = connClosingTransport{t, &listener.acceptedConns}, peerTransport{t, n}
 	return n.peerTransport
 }
 
@@ -40,10 +43,11 @@ func (n *Node) openTransport(logger *hclogAdapter) raft.Transport {
 const maxPooledConns = 3
 
 // A peerTransport wraps Raft's NetworkTransport for outgoing RPCs. It labels
-// RPCs with their recipient, and delays empty AppendEntries RPCs while the node
-// is idle. It also retries a vote request that fails on a pooled connection to
-// a node that has restarted, because Raft asks each voter only once per
-// election.
+// RPCs with their recipient, splits large AppendEntries RPCs, and delays empty
+// ones while the node is idle.
+//
+// It also retries a vote request that fails on a pooled connection to a node
+// that has restarted, because Raft asks each voter only once per election.
 type peerTransport struct {
 	*raft.NetworkTransport
 	node *Node
@@ -80,29 +84,73 @@ func isNetTimeout(err error) bool {
 }
 
 // A connClosingTransport extends the Close method of Raft's NetworkTransport. It
-// also closes the incoming and outgoing connections, which NetworkTransport
-// leaves open.
+// also closes the incoming and the pooled connections, which NetworkTransport
+// leaves open. Followers detect a stopped leader by that close (see
+// campaignOnLeaderExit).
 type connClosingTransport struct {
 	*raft.NetworkTransport
-	listener *connTrackingListener
+	acceptedConns *connSet
 }
 
 func (t connClosingTransport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
-	t.listener.closeAll()
+	t.acceptedConns.closeAll()
 	return err
 }
 
-// A connTrackingListener remembers the connections that it has accepted, so that a
-// stopping node can close them, as the exit of its process would. Followers
-// detect a stopped leader by that close (see campaignOnLeaderExit). mu guards openConns.
+// A connSet remembers open connections, so that a stopping node can close them,
+// as the exit of its process would. The zero value is empty. mu guards the
+// other fields.
+type connSet struct {
+	mu       sync.Mutex
+	open     map[net.Conn]struct{}
+	isClosed bool
+}
+
+// track adds conn to the set until the returned connection is closed. After
+// closeAll, it closes conn and returns an error.
+func (s *connSet) track(conn net.Conn) (net.Conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosed {
+		return nil, errors.Join(net.ErrClosed, conn.Close())
+	}
+	if s.open == nil {
+		s.open = map[net.Conn]struct{}{}
+	}
+	s.open[conn] = struct{}{}
+	return trackedConn{conn, s}, nil
+}
+
+func (s *connSet) closeAll() {
+	s.mu.Lock()
+	open := s.open
+	s.open, s.isClosed = nil, true
+	s.mu.Unlock()
+	for conn := range open {
+		_ = conn.Close()
+	}
+}
+
+// A trackedConn is a connection that removes itself from its connSet when it is
+// closed.
+type trackedConn struct {
+	net.Conn
+	set *connSet
+}
+
+func (c trackedConn) Close() error {
+	c.set.mu.Lock()
+	delete(c.set.open, c.Conn)
+	c.set.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// A connTrackingListener adds the connections that it accepts to a connSet.
 type connTrackingListener struct {
 	net.Listener
-	mu sync.Mutex
-	// openConns is the set of accepted connections that are still open. It is
-	// nil once the node has stopped.
-	openConns map[net.Conn]struct{}
+	acceptedConns connSet
 }
 
 func (l *connTrackingListener) Accept() (net.Conn, error) {
@@ -110,36 +158,7 @@ func (l *connTrackingListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.openConns == nil {
-		return nil, errors.Join(net.ErrClosed, conn.Close())
-	}
-	l.openConns[conn] = struct{}{}
-	return trackedConn{conn, l}, nil
-}
-
-func (l *connTrackingListener) closeAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for conn := range l.openConns {
-		_ = conn.Close()
-	}
-	l.openConns = nil
-}
-
-// A trackedConn is an accepted connection that removes itself from its
-// listener's set of open connections when it is closed.
-type trackedConn struct {
-	net.Conn
-	listener *connTrackingListener
-}
-
-func (c trackedConn) Close() error {
-	c.listener.mu.Lock()
-	defer c.listener.mu.Unlock()
-	delete(c.listener.openConns, c.Conn)
-	return c.Conn.Close()
+	return l.acceptedConns.track(conn)
 }
 
 // tcpStreamLayer implements raft.StreamLayer over TCP. Its addresses have the
@@ -149,12 +168,20 @@ type tcpStreamLayer struct {
 	net.Listener
 	advertisedAddr advertisedAddr
 	addressBook    *addressBook
+	dialedConns    *connSet
+	// linkTimeouts maps each address that has been dialed to its *rpc.AdaptiveTimeout.
+	linkTimeouts sync.Map
 }
 
-func (s tcpStreamLayer) Addr() net.Addr { return s.advertisedAddr }
+func (s *tcpStreamLayer) Addr() net.Addr { return s.advertisedAddr }
 
-func (s tcpStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.addressBook.dialMember(to, timeout)
+func (s *tcpStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := s.addressBook.dialMember(to, timeout)
+	if err != nil {
+		return nil, err
+	}
+	linkTimeout, _ := s.linkTimeouts.LoadOrStore(to, new(rpc.AdaptiveTimeout))
+	return s.dialedConns.track(&byteDeadlineConn{Conn: conn, linkTimeout: linkTimeout.(*rpc.AdaptiveTimeout)})
 }
 
 // An advertisedAddr is this node's address in Raft's configuration, as a

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"convoy/api"
@@ -14,10 +16,12 @@ type ClusterSnapshot struct {
 	Jobs                []JobSnapshot // the jobs that get per-job time series; their number is bounded
 	JobCountByPhase     map[api.Phase]int
 	WorkerCounts        WorkerCounts
-	Machines            []*api.WorkerStatus // one worker of each machine that is drained or has had faults; their number is bounded
-	VoterCount          int                 // the number of coordinators that vote in Raft, whether they are up or down
-	WebhookEnabled      bool                // true if a webhook is configured to report finished jobs
-	PendingWebhookCount int                 // the number of finished jobs that the webhook has not yet reported
+	Machines            []*api.WorkerStatus      // one worker of each machine that is drained or has had faults; their number is bounded
+	VoterCount          int                      // the number of coordinators that vote in Raft, whether they are up or down
+	SurvivableFailures  int                      // the number of further coordinators that may fail before the cluster loses its quorum
+	LagByCoordinator    map[string]time.Duration // how long each coordinator has been behind the leader's log; 0 if it keeps up
+	WebhookEnabled      bool                     // true if a webhook is configured to report finished jobs
+	PendingWebhookCount int                      // the number of finished jobs that the webhook has not yet reported
 }
 
 // JobSnapshot is the status of one job from which the per-job Prometheus time series are exported.
@@ -44,6 +48,8 @@ var (
 	jobsByPhaseDesc         = newDesc("jobs", "Jobs that the cluster stores.", "phase")
 	workersByStateDesc      = newDesc("workers", "Workers that the leader knows.", "state")
 	raftVoterCountDesc      = newDesc("voters", "Coordinators that vote, up or down.")
+	survivableFailuresDesc  = newDesc("survivable_failures", "Further coordinators that may fail before the cluster loses its majority.")
+	coordinatorLagDesc      = newDesc("coordinator_lag_seconds", "Time for which a coordinator has been behind the leader's log, or 0 if it keeps up.", "coordinator")
 	pendingWebhookCountDesc = newDesc("webhook_pending", "Ends of jobs that wait for the webhook.")
 
 	machineUnhealthyDesc = newDesc("machine_unhealthy", "1 for a machine that hangs or has had repeated faults.", "machine", "state", "cause")
@@ -95,6 +101,10 @@ func (c *ClusterSnapshot) collect(out metricSink) {
 		collectMachine(out, worker)
 	}
 	out.sendGauge(raftVoterCountDesc, float64(c.VoterCount))
+	out.sendGauge(survivableFailuresDesc, float64(c.SurvivableFailures))
+	for coordinator, lag := range c.LagByCoordinator {
+		out.sendGauge(coordinatorLagDesc, lag.Seconds(), coordinator)
+	}
 	if c.WebhookEnabled {
 		out.sendGauge(pendingWebhookCountDesc, float64(c.PendingWebhookCount))
 	}

@@ -1,8 +1,8 @@
 // Package rpc has the code that clients and servers of the coordinators' gRPC API share. NewClientConn
 // creates a client connection with the cluster's TLS, back-off and keep-alive settings. ForEachMessage
-// reads a server stream, and SendFile streams a file.
+// reads a server stream, and SendFile streams a file. timeouts.go has the timeouts for large transfers.
 //
-// The package has no tests of its own. The tests of its users cover it:
+// The tests of the package's users cover most of it:
 //
 //	go test ./client ./internal/coordinator
 package rpc

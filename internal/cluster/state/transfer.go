@@ -88,24 +88,12 @@ const (
 	gradientFetchIdleTimeout = 10 * time.Second
 )
 
-// withIdleTimeout returns a context that is cancelled when resetTimer has not
-// been called for the given timeout. stop releases the timer and cancels the
-// context.
-func withIdleTimeout(ctx context.Context, timeout time.Duration) (_ context.Context, resetTimer, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("nothing came for %v", timeout)) })
-	return ctx, func() { timer.Reset(timeout) }, func() {
-		timer.Stop()
-		cancel(nil)
-	}
-}
-
 // FetchState downloads a snapshot of a job's training state from a replica, and
 // verifies its digest. It calls newEmptyState to allocate the state only if the
 // replica accepts the request. It gives up if nothing arrives for
 // snapshotFetchIdleTimeout.
 func FetchState(ctx context.Context, from api.ReplicasClient, req *api.FetchStateRequest, newEmptyState func() *optim.State) (*Snapshot, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, snapshotFetchIdleTimeout)
+	ctx, resetTimer, stop := rpc.WithIdleTimeout(ctx, snapshotFetchIdleTimeout)
 	defer stop()
 	stream, err := from.FetchState(ctx, req)
 	if err != nil {
@@ -187,7 +175,7 @@ const maxGradientFloats = 1 << 31
 // has it. It gives up if nothing arrives for gradientFetchIdleTimeout. It does not
 // verify the gradient's digest; TrainState.NextGradient does.
 func FetchGradient(ctx context.Context, from api.ReplicasClient, jobID string, step int) (*Gradient, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, gradientFetchIdleTimeout)
+	ctx, resetTimer, stop := rpc.WithIdleTimeout(ctx, gradientFetchIdleTimeout)
 	defer stop()
 	stream, err := from.FetchGradient(ctx, &api.FetchGradientRequest{Job: jobID, Step: uint64(step)})
 	if err != nil {

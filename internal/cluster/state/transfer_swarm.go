@@ -9,6 +9,7 @@ import (
 
 	"convoy/api"
 	"convoy/digest"
+	"convoy/internal/cluster/rpc"
 	"convoy/internal/cluster/swarm"
 	"convoy/internal/numeric/floats"
 	"convoy/optim"
@@ -116,7 +117,7 @@ func (r *snapshotPieceStore) PutPiece(piece int, data []byte) error {
 // peer-to-peer swarm. The returned PieceServer serves the snapshot to other workers,
 // so the caller must stop the PieceServer before it modifies the snapshot.
 func FetchStateFromSwarm(ctx context.Context, peer *swarm.LocalPeer, coordinator grpc.ClientConnInterface, wanted *api.SwarmWanted, newEmptyState func() *optim.State) (*Snapshot, *swarm.PieceServer, error) {
-	ctx, resetTimer, stop := withIdleTimeout(ctx, snapshotFetchIdleTimeout)
+	ctx, resetTimer, stop := rpc.WithIdleTimeout(ctx, snapshotFetchIdleTimeout)
 	defer stop()
 	into := &snapshotPieceStore{newEmptyState: newEmptyState, resetIdleTimer: resetTimer}
 	seed, err := peer.Fetch(ctx, coordinator, wanted, into)

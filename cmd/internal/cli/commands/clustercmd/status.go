@@ -30,6 +30,9 @@ func statusCommand(r *remote.Flags) *cobra.Command {
 and what each worker computes. The stage of a coordinator is "joining" while it
 still copies data, "ready" just before it gets a vote, and then "voter".
 
+The second line says how many more coordinators may fail. A voter that does not
+answer, or that lags behind the leader's log, counts as failed.
+
 A last table lists the machines that are drained or have had repeated faults.
 A "hung" worker responds, but makes no progress. A machine that is "backed off"
 gets no job until its next trial, and is then "on trial".`,
@@ -51,7 +54,11 @@ gets no job until its next trial, and is then "on trial".`,
 func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
 	leader := cmp.Or(s.GetLeader(), "none: a majority of the coordinators must run and reach each other")
 	out := cli.Printer{To: w}
-	out.Printf("cluster %s, leader %s, term %d\n\n", s.GetCluster(), leader, s.GetTerm())
+	out.Printf("cluster %s, leader %s, term %d\n", s.GetCluster(), leader, s.GetTerm())
+	if tolerance := apitext.FaultTolerance(s); tolerance != "" {
+		out.Printf("%s\n", tolerance)
+	}
+	out.Printf("\n")
 	rows := [][]string{{"COORDINATOR", "ADDRESS", "RAFT", "STAGE", "REACHABLE", "NATS", "JOB", "STATE", "RELEASE", "PAGE", "PROBLEM"}}
 	for _, r := range s.GetReplicas() {
 		rows = append(rows, []string{
@@ -128,12 +135,13 @@ func yesNo(b bool) string {
 
 // ClusterJSON is what `cluster status` and the commands that change the members print.
 type ClusterJSON struct {
-	Cluster           string        `json:"cluster"`
-	Leader            string        `json:"leader"`
-	Term              uint64        `json:"term"`
-	ArithmeticVersion uint32        `json:"arithmetic_version"`
-	Replicas          []replicaJSON `json:"replicas"`
-	Workers           []workerJSON  `json:"workers"`
+	Cluster            string        `json:"cluster"`
+	Leader             string        `json:"leader"`
+	Term               uint64        `json:"term"`
+	ArithmeticVersion  uint32        `json:"arithmetic_version"`
+	SurvivableFailures *uint32       `json:"survivable_failures,omitempty"` // absent without a leader
+	Replicas           []replicaJSON `json:"replicas"`
+	Workers            []workerJSON  `json:"workers"`
 }
 
 type replicaJSON struct {
@@ -148,6 +156,9 @@ type replicaJSON struct {
 	Release     string `json:"release,omitempty"`
 	Page        string `json:"url,omitempty"` // its URL
 	Problem     string `json:"problem,omitempty"`
+
+	LagSeconds     float64 `json:"lag_seconds,omitempty"`
+	MissingEntries uint64  `json:"missing_entries,omitempty"`
 }
 
 type workerJSON struct {
@@ -207,11 +218,12 @@ type rangeJSON struct {
 func clusterOf(s *api.ClusterStatus) ClusterJSON {
 	j := ClusterJSON{
 		Cluster: s.GetCluster(), Leader: s.GetLeader(), Term: s.GetTerm(), ArithmeticVersion: s.GetArithmeticVersion(),
-		Replicas: []replicaJSON{}, Workers: []workerJSON{},
+		SurvivableFailures: s.SurvivableFailures, Replicas: []replicaJSON{}, Workers: []workerJSON{},
 	}
 	for _, r := range s.GetReplicas() {
 		j.Replicas = append(j.Replicas, replicaJSON{
 			r.GetId(), r.GetAddress(), r.GetRaftAddress(), r.GetStage(), r.GetReachable(), r.GetNats(), r.GetJob(), r.GetStep(), r.GetRelease(), r.GetPage().GetUrl(), r.GetProblem(),
+			r.GetLagSeconds(), r.GetMissingEntries(),
 		})
 	}
 	for _, w := range s.GetWorkers() {
