@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"convoy/infer"
 	"convoy/internal/data/preprocess"
+	"convoy/internal/system/budget"
 	"convoy/internal/system/failure"
 )
 
@@ -33,8 +33,9 @@ type Options struct {
 	// Name is what /model and the web UI call the model, such as its file.
 	Name string
 
-	// MaxBytes limits a request's body. All bodies together may have 16 times as much in memory, not
-	// counting the first 256 KiB of each.
+	// MaxBytes limits a request's body. All bodies together may take about a quarter of the memory
+	// that the process has free, and at most 512 MiB besides the first 256 KiB of each. If
+	// MaxBytes is more than that quarter, New lowers it.
 	MaxBytes int64
 	// MaxWaiting limits the requests that are uploaded and not yet answered.
 	MaxWaiting int
@@ -76,7 +77,7 @@ const statusGone = 499
 type Handler struct {
 	model   current
 	options Options
-	room    atomic.Int64 // bytes that uploads may still take
+	budget  *budget.Budget // the memory of the uploads
 	queue   queue
 }
 
@@ -90,10 +91,9 @@ func New(m *infer.Model, o Options) (*Handler, error) {
 	}
 	o.MaxBytes, o.MaxWaiting = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxWaiting, DefaultMaxWaiting)
 	o.UploadTimeout = cmp.Or(o.UploadTimeout, DefaultUploadTimeout)
+	o.MaxBytes = min(o.MaxBytes, budget.Process().Usage().LimitBytes/2) // a body is in memory twice
 	first := &served{Model: m, about: m.Describe()}
-	h := &Handler{model: current{served: first}, options: o, queue: queue{slots: o.MaxWaiting, idle: first.about.Threads}}
-	h.room.Store(roomInUploads * o.MaxBytes)
-	return h, nil
+	return &Handler{model: current{served: first}, options: o, budget: budget.Process(), queue: queue{slots: o.MaxWaiting, idle: first.about.Threads}}, nil
 }
 
 // Waiting returns the number of requests that are uploaded and not yet answered.

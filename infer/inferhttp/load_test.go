@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"convoy/infer"
+	"convoy/internal/system/budget"
 )
 
 // A crowd sends requests to a handler with one core. The first batch waits until release is called.
@@ -49,8 +50,8 @@ func (c *crowd) release(t *testing.T, batches ...int) {
 	t.Helper()
 	close(c.held)
 	synctest.Wait()
-	if room := c.room.Load(); !slices.Equal(c.batches, batches) || c.Waiting() != 0 || room != roomInUploads*c.options.MaxBytes {
-		t.Errorf("batches %v, want %v; %d wait, and the room has %d bytes", c.batches, batches, c.Waiting(), room)
+	if used := c.budget.Usage().UsedBytes; !slices.Equal(c.batches, batches) || c.Waiting() != 0 || used != 0 {
+		t.Errorf("batches %v, want %v; %d wait, and uploads hold %d bytes", c.batches, batches, c.Waiting(), used)
 	}
 }
 
@@ -114,11 +115,12 @@ func TestAPanicCostsOneRequest(t *testing.T) {
 
 func TestSlowUploadsKeepOutOnlyLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const limit = 8 * chunkLen
+		const limit, slowUploads = 20 * chunkLen, 8
 		c, large := newCrowd(t, Options{MaxBytes: limit, MaxWaiting: 1}, nil), strings.Repeat("x", limit-1)
+		c.budget = budget.New(2 * slowUploads * (limit - smallUploadChunks*chunkLen)) // they fill its pool for transfers
 		var slow []*httptest.ResponseRecorder
 		var senders []*io.PipeWriter
-		for range 2 * roomInUploads { // half of each is in the shared room
+		for range slowUploads {
 			rest, sender := io.Pipe()
 			body := io.MultiReader(strings.NewReader(large), rest)
 			slow, senders = append(slow, c.send(httptest.NewRequest(http.MethodPost, "/predict", body))), append(senders, sender)

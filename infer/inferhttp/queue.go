@@ -142,12 +142,16 @@ func (h *Handler) prepare(m *served, t *ticket) bool {
 	t.thresholded, t.marks, t.temperature = m.about.Thresholds != nil, m.about.MaxDistance > 0, measure.Temperature(m.about.Temperature)
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
+	defer t.body.release()
 	scratch.Reset()
 	scratch.Grow(t.body.size + bytes.MinRead)
 	err := catching(func() error {
 		file, err := t.unpack(t.contentType, t.body.reader(), scratch)
-		t.body.release()
+		t.body.dropChunks()
 		err = cmp.Or(err, t.suits(m.about.Classes))
+		if err == nil {
+			err = h.checkRoomToDecode(file)
+		}
 		if err == nil {
 			t.input, err = m.Prepare(t.ctx, infer.Bytes(file))
 		}

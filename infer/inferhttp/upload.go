@@ -1,6 +1,7 @@
 package inferhttp
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -8,19 +9,18 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"convoy/internal/data/imagefile"
+	"convoy/internal/system/budget"
 	"convoy/internal/system/host"
 )
 
 const (
 	chunkLen = 64 << 10
-	// ownChunks of each upload are outside the shared room, so that large uploads cannot keep out
-	// small ones.
-	ownChunks = 4
-	// roomInUploads is the size of the shared room, in the largest uploads.
-	roomInUploads = 16
+	// smallUploadChunks is the number of an upload's first chunks that draw on the budget's pool for
+	// requests, and not on that for transfers. So large uploads cannot keep out small ones.
+	smallUploadChunks = 4
 	// maxDiscarded is how many bytes of a refused upload are read.
 	maxDiscarded = 1 << 30
 )
@@ -31,25 +31,26 @@ var chunks = sync.Pool{New: func() any { return new([chunkLen]byte) }}
 // announces them, and it takes no place among the waiting requests. So a slow client holds only
 // what it has sent, and only until its time is up.
 type upload struct {
-	body    io.Reader
-	room    *atomic.Int64 // bytes that all uploads may still take
-	chunks  []*[chunkLen]byte
-	size    int
-	pending bool // the client may be sending
+	body io.Reader
+	// head holds the memory of the first smallUploadChunks chunks, and tail that of the others.
+	head, tail *budget.Reservation
+	chunks     []*[chunkLen]byte
+	size       int
+	pending    bool // the client may be sending
 }
 
 // startUpload starts the clock of a request's body. It reads nothing.
 func (h *Handler) startUpload(w http.ResponseWriter, r *http.Request) *upload {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(h.options.UploadTimeout)) // otherwise the server's own timeout holds
 	waits := strings.EqualFold(r.Header.Get("Expect"), "100-continue")
-	return &upload{body: r.Body, room: &h.room, pending: r.ContentLength != 0 && !waits}
+	return &upload{body: r.Body, head: h.budget.Requests.NewReservation(), tail: h.budget.Transfers.NewReservation(), pending: r.ContentLength != 0 && !waits}
 }
 
 // receive reads the whole body.
 func (u *upload) receive(o Options) error {
 	for u.pending = true; u.pending; {
 		if u.size == len(u.chunks)*chunkLen && !u.grow() {
-			return refuse(http.StatusTooManyRequests, "other uploads fill the server's memory: try again later")
+			return errNoRoom
 		}
 		n, err := u.body.Read(u.chunks[len(u.chunks)-1][u.size%chunkLen:])
 		u.size, u.pending = u.size+n, err == nil
@@ -65,13 +66,29 @@ func (u *upload) receive(o Options) error {
 	return nil
 }
 
+var errNoRoom = refuse(http.StatusTooManyRequests, "other uploads fill the server's memory: try again later")
+
+// checkRoomToDecode refuses an image that fits into the memory only without the other uploads. It leaves
+// an image that never fits, or that has no readable header, to the model, which explains those.
+func (h *Handler) checkRoomToDecode(file []byte) error {
+	header, err := imagefile.ReadHeader(bytes.NewReader(file), int64(len(file)))
+	fits := func(bytes int64) bool { return host.Afford("the image", bytes, "") == nil }
+	if need := header.Memory(); err == nil && fits(need+int64(len(file))) && !fits(need+h.budget.Usage().UsedBytes) {
+		return errNoRoom
+	}
+	return nil
+}
+
 func tooLong(limit int64) error {
 	return refuse(http.StatusRequestEntityTooLarge, "the request has more than %s, this server's limit: send a smaller file", host.Bytes(limit))
 }
 
 func (u *upload) grow() bool {
-	if len(u.chunks) >= ownChunks && u.room.Add(-chunkLen) < 0 {
-		u.room.Add(chunkLen)
+	reservation := u.tail
+	if len(u.chunks) < smallUploadChunks {
+		reservation = u.head
+	}
+	if reservation.Grow(chunkLen) != nil {
 		return false
 	}
 	u.chunks = append(u.chunks, chunks.Get().(*[chunkLen]byte))
@@ -87,9 +104,15 @@ func (u *upload) reader() io.Reader {
 	return &parts
 }
 
-// release returns the memory. It may be called again.
+// release returns the memory to the budget. It may be called again.
 func (u *upload) release() {
-	u.room.Add(int64(max(0, len(u.chunks)-ownChunks)) * chunkLen)
+	u.dropChunks()
+	u.head.Release()
+	u.tail.Release()
+}
+
+// dropChunks frees what was received, but keeps its share of the budget for a copy of it.
+func (u *upload) dropChunks() {
 	for _, c := range u.chunks {
 		chunks.Put(c)
 	}

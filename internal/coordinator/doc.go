@@ -67,6 +67,8 @@
 // # Faults
 //
 //   - A job that needs too much memory is rejected (memory.go).
+//   - Calls draw on the process's memory budget, so slow or stalled clients cannot fill the memory
+//     (call_memory.go and metered_conn.go).
 //   - If the disks fill up, new jobs and uploads are rejected (disk_space.go), and checkpoints wait.
 //   - Logged-in clients and workers send their cluster's unique ID with each call. If the same
 //     certificate authority has bootstrapped a second cluster, that cluster rejects them (lineage.go).

@@ -24,6 +24,7 @@ import (
 	"convoy/internal/formats/rundir"
 	"convoy/internal/formats/rundir/folderlock"
 	"convoy/internal/numeric/threads"
+	"convoy/internal/system/budget"
 	"convoy/internal/system/disk"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/logs"
@@ -48,7 +49,7 @@ type Server struct {
 	jobs            *jobService
 	keys            *tlsKeyService
 	joiner          *clusterJoiner
-	grpc            *grpc.Server
+	grpc            meteredServer
 	health          *health.Server
 }
 
@@ -139,18 +140,18 @@ func (s *Server) initGRPCServer() {
 	calls := logging.LoggerFunc(interceptor.logCall)
 	finished := []logging.Option{logging.WithLogOnEvents(logging.FinishCall), logging.WithLevels(logLevelForCode)}
 	panics := recovery.WithRecoveryHandlerContext(interceptor.handlePanic)
-	limiter := newDatasetResponseLimiter(maxInFlightDatasetResponses)
-	s.grpc = grpc.NewServer(
+	memory := &callMemory{coordinatorID: s.cfg.ID, budget: budget.Process(), log: s.rateLimitedLog}
+	s.grpc = meteredServer{memory: memory, Server: grpc.NewServer(append(memory.serverOptions(s.cfg.Keys.Credentials(s.onPeerTLSKeyRejected)),
 		grpc.MaxRecvMsgSize(maxGRPCMessageBytes), grpc.MaxSendMsgSize(maxGRPCMessageBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		grpc.Creds(s.cfg.Keys.Credentials(s.onPeerTLSKeyRejected)), grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.admitCall),
-		grpc.StatsHandler(rejectedRPCCounter{s.cfg.Metrics}), grpc.ForceServerCodecV2(limiter),
-		grpc.ChainUnaryInterceptor(limiter.interceptUnary,
+		grpc.ConnectionTimeout(10*time.Second), grpc.InTapHandle(interceptor.admitCall),
+		grpc.StatsHandler(rejectedRPCCounter{s.cfg.Metrics}),
+		grpc.ChainUnaryInterceptor(
 			logging.UnaryServerInterceptor(calls, finished...), recovery.UnaryServerInterceptor(panics), s.checkClusterUIDUnary, f.interceptUnary, interceptor.authorizeUnary),
 		grpc.ChainStreamInterceptor(
 			logging.StreamServerInterceptor(calls, finished...), recovery.StreamServerInterceptor(panics), s.checkClusterUIDStream, f.interceptStream, interceptor.authorizeStream),
-	)
+	)...)}
 	api.RegisterJobsServer(s.grpc, s.jobs)
 	api.RegisterExperimentsServer(s.grpc, s.jobs)
 	api.RegisterControlsServer(s.grpc, s.jobs)

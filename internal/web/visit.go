@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/client"
+	"convoy/internal/system/budget"
 	"convoy/keys"
 )
 
@@ -87,6 +88,9 @@ func (v *visit) respond(w http.ResponseWriter, shown view) {
 func httpStatus(err error) int {
 	if err == nil {
 		return http.StatusOK
+	}
+	if errors.Is(err, budget.ErrFull) {
+		return http.StatusTooManyRequests
 	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		return cmp.Or(map[codes.Code]int{

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"convoy/api"
+	"convoy/internal/system/budget"
 )
 
 var (
@@ -13,7 +14,18 @@ var (
 	diskSizeBytes         = newDesc("disk_size_bytes", "Size of that disk.")
 	diskMinFreeBytes      = newDesc("disk_min_free_bytes", "Free space below which new jobs and data are refused.")
 	tlsCertExpiryTimeDesc = newDesc("key_expiry_timestamp_seconds", "When the key in this process's folder expires unless it is renewed.")
+
+	bufferBytesDesc       = newDesc("buffer_bytes", "Memory that holds requests and queued messages of peers.")
+	bufferLimitBytesDesc  = newDesc("buffer_limit_bytes", "Memory that those buffers may take.")
+	disconnectedPeersDesc = newDesc("disconnected_peers_total", "Stalled or slow peers that were disconnected to free memory.")
 )
+
+func collectMemoryBudget(out metricSink) {
+	usage := budget.Process().Usage()
+	out.sendGauge(bufferBytesDesc, float64(usage.UsedBytes))
+	out.sendGauge(bufferLimitBytesDesc, float64(usage.LimitBytes))
+	out <- prometheus.MustNewConstMetric(disconnectedPeersDesc, prometheus.CounterValue, float64(usage.DisconnectedPeers))
+}
 
 // RegisterDiskMetrics registers the gauges for the disk that holds the coordinator's data folder. measure is called at
 // each Prometheus scrape. Register the gauges only once.

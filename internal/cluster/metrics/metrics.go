@@ -53,6 +53,7 @@ func newProcess() Process {
 		rejectedMessages: newCounterVec("convoy_bus_refused_total", "Messages off the bus that were of no use.", "kind", "reason"),
 	}
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), p.refetchedObjects, p.rejectedMessages)
+	p.registry.MustRegister(collectorFunc(collectMemoryBudget))
 	return p
 }
 

@@ -167,6 +167,9 @@ type replayConn struct {
 	bytesToReplay []byte
 }
 
+// NetConn returns the underlying connection, as tls.Conn's method does.
+func (r *replayConn) NetConn() net.Conn { return r.Conn }
+
 func (r *replayConn) Read(b []byte) (int, error) {
 	if len(r.bytesToReplay) == 0 {
 		return r.Conn.Read(b)

@@ -25,7 +25,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"convoy/api"
+	"convoy/internal/system/budget"
 	"convoy/internal/system/lobby"
+	"convoy/internal/system/logs"
 	"convoy/keys"
 )
 
@@ -72,12 +74,16 @@ type Listener struct {
 	local   bool // url works only on this machine
 	log     *zap.Logger
 	stale   atomic.Bool // the certificate's files were unreadable at the last handshake
+
+	budget         *budget.Budget
+	rateLimitedLog *zap.Logger
 }
 
 // New takes over a TCP listener, also if it fails. It writes no file.
 func New(socket net.Listener, cfg Config) (_ *Listener, err error) {
 	at := socket.Addr().(*net.TCPAddr)
 	l := &Listener{Site: cfg.Site, socket: socket, callers: cfg.Callers, anyHost: cfg.AnyHost, api: cfg.API, url: cfg.URL, log: cmp.Or(cfg.Log, zap.NewNop())}
+	l.budget, l.rateLimitedLog = budget.Process(), logs.Seldom(l.log, 10*time.Second)
 	selfSign := cfg.SelfSign && cfg.Site == nil && !at.IP.IsLoopback()
 	if l.url == nil {
 		host := cmp.Or(cfg.Host, specific(at.IP).String())
@@ -146,7 +152,7 @@ func (l *Listener) Serve(ctx context.Context, h http.Handler) error {
 // server returns a server whose requests end with ctx.
 func (l *Listener) server(ctx context.Context, h http.Handler) *http.Server {
 	return &http.Server{
-		Handler: outsideLobby(l.ownSiteOnly(h)), MaxHeaderBytes: maxHeaderBytes,
+		Handler: outsideLobby(l.ownSiteOnly(l.withinBudget(h))), MaxHeaderBytes: maxHeaderBytes,
 		ReadHeaderTimeout: headerLimit, ReadTimeout: requestLimit, WriteTimeout: AnswerLimit,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },

@@ -18,7 +18,7 @@ const handshakeTimeoutSeconds = 10
 
 // These write deadlines replace the stall timeouts when the NATS server uses TLS. A TLS write cannot be
 // resumed after its deadline, so the deadline must cover a complete write of up to 64 MB. The deadline
-// for routes to other servers stays short, because nothing else bounds a route's queue.
+// for routes to other servers stays short, because a route's queue has no limit of its own.
 const (
 	tlsClientWriteTimeout = 5 * time.Minute
 	tlsRouteWriteTimeout  = 2 * routeWriteStallTimeout

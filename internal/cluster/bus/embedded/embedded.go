@@ -7,6 +7,7 @@
 //
 // Begin with Start in embedded.go, which returns a Server that already accepts connections, or an error
 // that names the address. auth.go authenticates clients and routes by their TLS certificates.
+// queues.go keeps the queues of all connections within the process's memory budget.
 package embedded
 
 import (
@@ -26,6 +27,7 @@ import (
 	"go.uber.org/zap"
 
 	"convoy/internal/cluster/bus"
+	"convoy/internal/system/budget"
 	"convoy/internal/system/sleep"
 	"convoy/keys"
 )
@@ -42,7 +44,7 @@ const (
 	// whenever one write of many megabytes took 10 s.
 	clientWriteStallTimeout = time.Minute
 	// routeWriteStallTimeout is how long another NATS server may accept no data at all before its route is
-	// closed. It is shorter than the timeout for clients, because nothing else bounds a route's queue.
+	// closed. It is shorter than the timeout for clients, because a route's queue has no limit of its own.
 	routeWriteStallTimeout = 10 * time.Second
 	// maxUnansweredRoutePings is the number of unanswered pings, sent 30 s apart, after which a route to
 	// another NATS server is closed. A ping queues behind the route's messages, and sending
@@ -52,15 +54,16 @@ const (
 
 // Options configures the embedded NATS server that Start runs.
 type Options struct {
-	Host        string      // IP address or host name to listen on; "" means 127.0.0.1
-	Port        int         // TCP port for NATS clients; 0 or -1 picks a free port
-	Name        string      // name of this NATS server; "" lets the server generate one
-	ClusterName string      // name shared by all servers of a NATS cluster; "" runs a standalone server
-	ClusterPort int         // TCP port for routes from other NATS servers; 0 or -1 picks a free port
-	Routes      []string    // nats://host:port of the other servers' cluster ports; may include this server
-	Advertise   string      // host:port at which other servers reach ClusterPort; "" means the listening address
-	Keys        *keys.Ring  // the coordinator's TLS keys; nil disables TLS and accepts every client
-	Log         *zap.Logger // receives the NATS server's warnings and errors; nil disables logging
+	Host        string         // IP address or host name to listen on; "" means 127.0.0.1
+	Port        int            // TCP port for NATS clients; 0 or -1 picks a free port
+	Name        string         // name of this NATS server; "" lets the server generate one
+	ClusterName string         // name shared by all servers of a NATS cluster; "" runs a standalone server
+	ClusterPort int            // TCP port for routes from other NATS servers; 0 or -1 picks a free port
+	Routes      []string       // nats://host:port of the other servers' cluster ports; may include this server
+	Advertise   string         // host:port at which other servers reach ClusterPort; "" means the listening address
+	Keys        *keys.Ring     // the coordinator's TLS keys; nil disables TLS and accepts every client
+	Log         *zap.Logger    // receives the NATS server's warnings and errors; nil disables logging
+	Budget      *budget.Budget // the memory that the queues for clients and routes draw on; nil means the process's
 }
 
 // Server is a running embedded NATS server. It is an interface in order to hide the types of the
@@ -80,26 +83,27 @@ type Server interface {
 }
 
 // restartableServer implements Server. It holds the current nats-server instance behind an atomic pointer,
-// because the routeCertWatcher goroutine replaces that instance when a route's certificate becomes invalid.
+// because restartOnInvalidRouteCert replaces that instance when a route's certificate becomes invalid.
 type restartableServer struct {
-	server           atomic.Pointer[server.Server]
-	authenticator    *tlsCertAuthenticator // checks the certificates of clients and routes; nil without TLS
-	cancel           context.CancelFunc
-	routeCertWatcher sync.WaitGroup
+	server        atomic.Pointer[server.Server]
+	authenticator *tlsCertAuthenticator // checks the certificates of clients and routes; nil without TLS
+	cancel        context.CancelFunc
+	background    sync.WaitGroup
 }
 
 // Start starts an embedded NATS server, and returns once it accepts connections. The server runs until
 // Server.Shutdown is called.
 func Start(o Options) (Server, error) {
-	o.Log = cmp.Or(o.Log, zap.NewNop())
+	o.Log, o.Budget = cmp.Or(o.Log, zap.NewNop()), cmp.Or(o.Budget, budget.Process())
 	s := new(restartableServer)
 	if err := s.start(&o); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
+	s.background.Go(func() { s.chargeQueues(ctx, o) })
 	if o.Keys != nil {
-		s.routeCertWatcher.Go(func() { s.restartOnInvalidRouteCert(ctx, o) })
+		s.background.Go(func() { s.restartOnInvalidRouteCert(ctx, o) })
 	}
 	return s, nil
 }
@@ -228,7 +232,7 @@ func (s *restartableServer) DialInProcess() (net.Conn, error) { return s.server.
 
 func (s *restartableServer) Shutdown() {
 	s.cancel()
-	s.routeCertWatcher.Wait()
+	s.background.Wait()
 	s.stop()
 }
 
