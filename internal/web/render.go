@@ -62,6 +62,7 @@ var templates = sync.OnceValue(func() *template.Template {
 		"aboutIntervals": aboutIntervals,
 		"whyLagging":     runs.WhyLagging,
 		"conditions":     apitext.ConditionsOf,
+		"faultTolerance": func(s *api.ClusterStatus) string { return capitalised(apitext.FaultTolerance(s)) },
 		"inService":      apitext.InService,
 		"loading":        runs.Loading,
 		"extracting":     runs.Extracting,

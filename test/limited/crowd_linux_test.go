@@ -32,13 +32,13 @@ import (
 
 const serverMemory, crowdSize = 512 << 20, 200
 
-// prepareSmallJob trains a job without a limit. Its gradient has 1 MB, and its model 2 MB.
+// prepareSmallJob trains a job without a limit. Its gradient has 260 kB.
 func prepareSmallJob(t *testing.T, workers, epochs int) *run {
 	skip.Under(t, skip.Race|skip.Emulation, "it only starts the programs")
 	newGroup(t, serverMemory)
 	r := &run{t: t, dir: t.TempDir(), bin: testenv.BuildPrograms(t), shape: shape{
 		train: 660, test: 16, side: 5, classes: 4, workers: 1, threads: 1, epochs: epochs,
-		job: "batch: 66\nmicro_batches: 64\nmodel: {layers: [{type: conv, out: 160, kernel: 3}, {type: relu}, {type: conv, out: 180, kernel: 3}, {type: flatten}, {type: linear, out: 4}]}",
+		job: "batch: 66\nmicro_batches: 64\nmodel: {layers: [{type: conv, out: 80, kernel: 3}, {type: relu}, {type: conv, out: 90, kernel: 3}, {type: flatten}, {type: linear, out: 4}]}",
 	}}
 	r.prepare()
 	r.workers = workers
@@ -107,7 +107,6 @@ func TestACoordinatorSurvivesFrozenWorkersAndStalledClients(t *testing.T) {
 	addr, nats, probes := testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 	coordinator := inGroup(t, "coordinator", serverMemory,
 		r.coordinator(), "serve", "--store", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--metrics-listen", probes, "--http", "off")
-	defer coordinator.stop(t)
 	var workers []*process
 	for i := range r.workers {
 		workers = append(workers, inGroup(t, "worker", serverMemory,

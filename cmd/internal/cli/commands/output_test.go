@@ -87,13 +87,13 @@ func TestTables(t *testing.T) {
 	}
 	out.Reset()
 	cluster := &api.ClusterStatus{
-		Cluster: "convoy", Leader: "a", Term: 3,
+		Cluster: "convoy", Leader: "a", Term: 3, SurvivableFailures: new(uint32(0)),
 		Replicas: []*api.ReplicaStatus{{Id: "a", Address: "h:1", RaftAddress: "h:2", Stage: "voter", Reachable: true, Job: "j", Step: 7, Page: &api.WebPage{Url: "http://h:3/"}}},
 	}
 	if err := clustercmd.PrintCluster(layout.Screen{Stream: &out, Width: layout.Standard}, cluster); err != nil {
 		t.Fatal(err)
 	}
-	want = "cluster convoy, leader a, term 3\n\n" +
+	want = "cluster convoy, leader a, term 3\nthe cluster stops if its only coordinator fails\n\n" +
 		"COORDINATOR  ADDRESS  RAFT  STAGE  REACHABLE  NATS\n" +
 		"a            h:1      h:2   voter  yes        no\n\n" +
 		"COORDINATOR  JOB  STATE  PAGE\n" +

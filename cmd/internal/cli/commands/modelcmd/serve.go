@@ -73,7 +73,7 @@ which keys are revoked.` + networkHelp,
 		},
 	}
 	f.listening.Flags(&own)
-	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "maximum size of a request; all uploads together may use 16 times as much memory")
+	own.Var(cli.SizeFlag(&f.limits.MaxBytes), "max-bytes", "maximum size of a request; lowered to a quarter of the free memory")
 	own.IntVar(&f.options.MaxPixels, "max-pixels", servedPixels, "maximum number of pixels in an image; each thread may need 10 bytes per pixel")
 	own.IntVar(&f.limits.MaxWaiting, "max-waiting", inferhttp.DefaultMaxWaiting, "maximum number of uploaded requests that wait for a response")
 	own.Var(cli.DurationFlag(&f.limits.UploadTimeout), "upload-timeout", "maximum duration of an upload")
