@@ -27,6 +27,7 @@ var flakyCalls = []struct {
 // safeCalls says why a file may call one of flakyCalls.
 var safeCalls = map[string]string{
 	"internal/lab/local/hosts_delay_linux_test.go time.Since": "a lower bound, which load cannot break",
+	"internal/lab/local/slow_link_test.go time.Since":         "only logged",
 	"test/gpu/profile_test.go time.Since":                     "part of a benchmark",
 	"test/stories/cleanup_history_linux_test.go time.Since":   "part of a benchmark",
 	"test/stories/faults_hostile_test.go time.Since":          "only logged",

@@ -107,6 +107,7 @@ func TestACoordinatorSurvivesFrozenWorkersAndStalledClients(t *testing.T) {
 	addr, nats, probes := testenv.ReserveAddress(t), testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 	coordinator := inGroup(t, "coordinator", serverMemory,
 		r.coordinator(), "serve", "--store", t.TempDir(), "--listen", addr, "--nats-listen", nats, "--metrics-listen", probes, "--http", "off")
+	defer coordinator.stop(t)
 	var workers []*process
 	for i := range r.workers {
 		workers = append(workers, inGroup(t, "worker", serverMemory,

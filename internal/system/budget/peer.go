@@ -101,7 +101,7 @@ func (p *Peer) disconnect(reason string) {
 	p.remove()
 	p.budget.disconnectedPeers++
 	go func() {
-		p.log.Warn("disconnected a peer to free memory", zap.String("peer", p.name), zap.String("reason", reason))
+		p.log.Warn("disconnected a peer to free memory", zap.String("peer", p.name), zap.String("text", reason))
 		abort(p.conn)
 	}()
 }

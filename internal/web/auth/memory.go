@@ -80,7 +80,8 @@ func (w meteredWriter) Write(p []byte) (written int, err error) {
 	defer w.account.EndWait()
 	for piece := range slices.Chunk(p, 4*budget.ProgressBytes) {
 		n, err := w.ResponseWriter.Write(piece)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		w.account.Moved(n)
