@@ -1284,9 +1284,11 @@ type WorkerStatus struct {
 	Ranges         []*Block               `protobuf:"bytes,11,rep,name=ranges,proto3" json:"ranges,omitempty"`                                        // its micro-batches in the current plan
 	Reserve        bool                   `protobuf:"varint,12,opt,name=reserve,proto3" json:"reserve,omitempty"`                                     // it has no state, and takes no gradients
 	Loading        *Loading               `protobuf:"bytes,13,opt,name=loading,proto3" json:"loading,omitempty"`
-	Machine        string                 `protobuf:"bytes,14,opt,name=machine,proto3" json:"machine,omitempty"` // the name under which it is drained: its ID, without any generated ending
-	Health         *WorkerHealth          `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`   // unset unless its machine has had repeated faults, or hangs
-	Drain          *Drain                 `protobuf:"bytes,16,opt,name=drain,proto3" json:"drain,omitempty"`     // set while its machine is drained; it is out of service once job is empty
+	Machine        string                 `protobuf:"bytes,14,opt,name=machine,proto3" json:"machine,omitempty"`                                  // the name under which it is drained: its ID, without any generated ending
+	Health         *WorkerHealth          `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`                                    // unset unless its machine has had repeated faults, or hangs
+	Drain          *Drain                 `protobuf:"bytes,16,opt,name=drain,proto3" json:"drain,omitempty"`                                      // set while its machine is drained; it is out of service once job is empty
+	Host           string                 `protobuf:"bytes,17,opt,name=host,proto3" json:"host,omitempty"`                                        // the host name of its machine, as the worker reports it; empty if unknown
+	FormerMachine  string                 `protobuf:"bytes,18,opt,name=former_machine,json=formerMachine,proto3" json:"former_machine,omitempty"` // the name that release 8 gave the machine, if that differs
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1431,6 +1433,20 @@ func (x *WorkerStatus) GetDrain() *Drain {
 		return x.Drain
 	}
 	return nil
+}
+
+func (x *WorkerStatus) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *WorkerStatus) GetFormerMachine() string {
+	if x != nil {
+		return x.FormerMachine
+	}
+	return ""
 }
 
 // WorkerHealth describes the faults of a worker's machine, across all jobs and restarts.
@@ -3345,7 +3361,7 @@ const file_jobs_proto_rawDesc = "" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12 \n" +
 	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x1f\n" +
 	"\vneeds_token\x18\x04 \x01(\bR\n" +
-	"needsToken\"\xee\x03\n" +
+	"needsToken\"\xa9\x04\n" +
 	"\fWorkerStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -3364,7 +3380,9 @@ const file_jobs_proto_rawDesc = "" +
 	"\aloading\x18\r \x01(\v2\x12.convoy.v1.LoadingR\aloading\x12\x18\n" +
 	"\amachine\x18\x0e \x01(\tR\amachine\x12/\n" +
 	"\x06health\x18\x0f \x01(\v2\x17.convoy.v1.WorkerHealthR\x06health\x12&\n" +
-	"\x05drain\x18\x10 \x01(\v2\x10.convoy.v1.DrainR\x05drain\"w\n" +
+	"\x05drain\x18\x10 \x01(\v2\x10.convoy.v1.DrainR\x05drain\x12\x12\n" +
+	"\x04host\x18\x11 \x01(\tR\x04host\x12%\n" +
+	"\x0eformer_machine\x18\x12 \x01(\tR\rformerMachine\"w\n" +
 	"\fWorkerHealth\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +

@@ -2683,11 +2683,14 @@ func (x *JobEnd) GetJob() string {
 
 // Drain says that an operator has taken a machine out of service.
 type Drain struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // as in WorkerStatus
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`   // the operator's words; may be empty
-	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`           // as in Entry
-	UnixNanos     int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Machine   string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // as in WorkerStatus
+	Reason    string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`   // the operator's words; may be empty
+	By        string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`           // as in Entry
+	UnixNanos int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	// The drain applies only to the machine with exactly this name. Release 8 cut and changed host names,
+	// so its drains also apply to each machine that has their name as its former one.
+	Exact         bool `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2748,6 +2751,13 @@ func (x *Drain) GetUnixNanos() int64 {
 		return x.UnixNanos
 	}
 	return 0
+}
+
+func (x *Drain) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
 }
 
 // DrainChange takes machines out of service, or returns them to service. It
@@ -5455,13 +5465,14 @@ const file_log_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12&\n" +
 	"\x05cause\x18\x03 \x01(\x0e2\x10.convoy.v1.CauseR\x05cause\"\x1a\n" +
 	"\x06JobEnd\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"h\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\"~\n" +
 	"\x05Drain\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x1d\n" +
 	"\n" +
-	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\"\xb2\x01\n" +
+	"unix_nanos\x18\x04 \x01(\x03R\tunixNanos\x12\x14\n" +
+	"\x05exact\x18\x05 \x01(\bR\x05exact\"\xb2\x01\n" +
 	"\vDrainChange\x127\n" +
 	"\x05turns\x18\x01 \x03(\v2!.convoy.v1.DrainChange.TurnsEntryR\x05turns\x12\x18\n" +
 	"\adrained\x18\x02 \x01(\bR\adrained\x12\x16\n" +

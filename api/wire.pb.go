@@ -462,8 +462,10 @@ type Hello struct {
 	// The name under which operators drain the worker. It stays the same when the worker restarts
 	// with another generated ID. Empty means the worker's ID.
 	Machine string `protobuf:"bytes,28,opt,name=machine,proto3" json:"machine,omitempty"`
-	// Identifiers of the worker's host, such as its host name. A new worker that shares one with a
-	// vanished worker takes over that worker's health record.
+	// The name that release 8 gave the machine, if that differs. Drains of that release still have it.
+	FormerMachine string `protobuf:"bytes,31,opt,name=former_machine,json=formerMachine,proto3" json:"former_machine,omitempty"`
+	// Identifiers of the worker's host, of which the first is its host name. A new worker that shares
+	// one with a vanished worker takes over that worker's health record.
 	HostIds []string `protobuf:"bytes,29,rep,name=host_ids,json=hostIds,proto3" json:"host_ids,omitempty"`
 	Release uint32   `protobuf:"varint,30,opt,name=release,proto3" json:"release,omitempty"` // api.Release; release 8 does not send it
 	// Always true. Coordinators of release 8 use a worker fully only if it sets these.
@@ -669,6 +671,13 @@ func (x *Hello) GetExtraction() *Extraction {
 func (x *Hello) GetMachine() string {
 	if x != nil {
 		return x.Machine
+	}
+	return ""
+}
+
+func (x *Hello) GetFormerMachine() string {
+	if x != nil {
+		return x.FormerMachine
 	}
 	return ""
 }
@@ -2016,7 +2025,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04body\"5\n" +
 	"\x05Exact\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\x02R\x06values\"\xdc\x06\n" +
+	"\x06values\x18\x02 \x03(\x02R\x06values\"\x83\a\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12-\n" +
 	"\x12arithmetic_version\x18\x02 \x01(\rR\x11arithmeticVersion\x12\x18\n" +
@@ -2044,7 +2053,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"extraction\x18\x19 \x01(\v2\x15.convoy.v1.ExtractionR\n" +
 	"extraction\x12\x18\n" +
-	"\amachine\x18\x1c \x01(\tR\amachine\x12\x19\n" +
+	"\amachine\x18\x1c \x01(\tR\amachine\x12%\n" +
+	"\x0eformer_machine\x18\x1f \x01(\tR\rformerMachine\x12\x19\n" +
 	"\bhost_ids\x18\x1d \x03(\tR\ahostIds\x12\x18\n" +
 	"\arelease\x18\x1e \x01(\rR\arelease\x12\x18\n" +
 	"\aanswers\x18\x13 \x01(\bR\aanswers\x12\x16\n" +

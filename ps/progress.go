@@ -186,7 +186,7 @@ func (d *jobDriver) stepTimeBreakdown(clusterWorkers func() []*api.WorkerStatus)
 	if d.stepTiming == nil || d.clock()-d.stepTimingUpdatedAt >= stepTimingRefreshInterval {
 		d.stepTiming, d.stepTimingUpdatedAt = d.stateMachine.AverageStepTiming(), d.clock()
 		if d.stepTiming != nil {
-			capacity := bottleneck.Capacity{JobID: d.job.ID, MaxWorkers: int(d.record.Submit.WorkersMax), ClusterWorkers: clusterWorkers()}
+			capacity := bottleneck.Capacity{JobID: d.job.ID, MaxWorkers: int(d.record.Submit.WorkersMax), ClusterWorkers: clusterWorkers(), SlowWorkers: d.stateMachine.SlowIdleWorkers()}
 			// In local training the workers run inside this process, so no bytes
 			// cross a network link, and `job update` does not reach the job.
 			if d.cfg.SingleJobMode {

@@ -201,6 +201,7 @@ func (j *jobManager) workerStatuses() []*api.WorkerStatus {
 	all := j.registry.workerStatuses(j.assignedMicroBatches)
 	hasRow := map[string]bool{}
 	for _, w := range all {
+		w.Machine = j.control.NameInDrains(w.Machine, w.FormerMachine)
 		w.Health, w.Drain, hasRow[w.Machine] = j.dispatcher.WorkerHealth(w.Id), j.control.DrainOf(w.Machine), true
 	}
 	// A drain outlasts the machine's workers, and must stay visible.

@@ -66,8 +66,8 @@ type workerProblemReport struct {
 // lostWorker describes a worker whose heartbeats stopped although it had not
 // announced a shutdown.
 type lostWorker struct {
-	// machine is the name under which operators drain the worker.
-	machine string
+	// lastHeartbeat identifies the worker's machine.
+	lastHeartbeat *api.Hello
 	// lastHeartbeatAt is when the lost worker's last heartbeat arrived, as time
 	// since the replica's start.
 	lastHeartbeatAt time.Duration
@@ -210,7 +210,7 @@ func (reg *workerRegistry) detectLostWorkers(describeReassignment func(worker st
 		if w := reg.workers[name]; now-w.HeartbeatAt > workerLostTimeout {
 			delete(reg.workers, name)
 			if len(reg.lostWorkers) < maxTrackedProblemWorkers {
-				reg.lostWorkers[name] = &lostWorker{machine: protocol.MachineName(name, w.Heartbeat), lastHeartbeatAt: w.HeartbeatAt, workReassignmentText: describeReassignment(name)}
+				reg.lostWorkers[name] = &lostWorker{lastHeartbeat: w.Heartbeat, lastHeartbeatAt: w.HeartbeatAt, workReassignmentText: describeReassignment(name)}
 			}
 			reg.notifier.markChanged()
 		}
@@ -246,7 +246,7 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 		w := reg.workers[name]
 		ranges, waited := assigned(name)
 		status := &api.WorkerStatus{
-			Id: name, Machine: protocol.MachineName(name, w.Heartbeat), Job: w.Job, Step: w.Heartbeat.Step, Threads: w.Heartbeat.Threads, Problem: cmp.Or(reg.unfitReason(name, w), w.Heartbeat.Warning),
+			Id: name, Job: w.Job, Step: w.Heartbeat.Step, Threads: w.Heartbeat.Threads, Problem: cmp.Or(reg.unfitReason(name, w), w.Heartbeat.Warning),
 			UpSeconds: time.Duration(w.Heartbeat.UpNanos).Seconds(), ComputeSeconds: time.Duration(w.Heartbeat.ComputeNanos).Seconds(),
 			Ranges: wire.BlocksToProto(ranges), Reserve: w.Heartbeat.Reserve, WaitSeconds: waited.Seconds(), Loading: w.Heartbeat.Loading,
 		}
@@ -257,14 +257,32 @@ func (reg *workerRegistry) workerStatuses(assigned func(worker string) (ranges [
 	}
 	for _, key := range slices.Sorted(maps.Keys(reg.problemReports)) {
 		report := reg.problemReports[key]
-		all = append(all, &api.WorkerStatus{Id: report.worker, Machine: report.worker, Problem: report.problem})
+		all = append(all, &api.WorkerStatus{Id: report.worker, Problem: report.problem})
 	}
 	now := reg.clock()
 	for _, name := range slices.Sorted(maps.Keys(reg.lostWorkers)) {
 		l := reg.lostWorkers[name]
-		all = append(all, &api.WorkerStatus{Id: name, Machine: l.machine, Problem: fmt.Sprintf("lost: last heard %v ago; %s", (now - l.lastHeartbeatAt).Round(time.Second), l.workReassignmentText)})
+		all = append(all, &api.WorkerStatus{Id: name, Problem: fmt.Sprintf("lost: last heard %v ago; %s", (now - l.lastHeartbeatAt).Round(time.Second), l.workReassignmentText)})
+	}
+	for _, status := range all {
+		reg.identifyMachine(status)
 	}
 	return all
+}
+
+// identifyMachine adds to a worker's row what its last heartbeat says about its machine. A worker
+// whose heartbeats have never arrived is a machine of its own.
+func (reg *workerRegistry) identifyMachine(status *api.WorkerStatus) {
+	var h *api.Hello
+	if live := reg.workers[status.Id]; live != nil {
+		h = live.Heartbeat
+	} else if lost := reg.lostWorkers[status.Id]; lost != nil {
+		h = lost.lastHeartbeat
+	}
+	status.Machine, status.FormerMachine = protocol.MachineName(status.Id, h), h.GetFormerMachine()
+	if len(h.GetHostIds()) > 0 {
+		status.Host = h.HostIds[0]
+	}
 }
 
 // memoryLimits returns the memory limit of each worker whose last heartbeat is

@@ -54,9 +54,10 @@ const (
 type MachineConfig struct {
 	ClusterName string
 	WorkerID    string
-	// MachineName and HostIDs are as Machine and HostIDs in Config.
-	MachineName string
-	HostIDs     []string
+	// MachineName, FormerMachineName and HostIDs are as Machine, FormerMachine and HostIDs in Config.
+	MachineName       string
+	FormerMachineName string
+	HostIDs           []string
 	// Incarnation is the unique ID of this worker process. It is new at every
 	// start.
 	Incarnation string
@@ -352,7 +353,7 @@ func (m *Machine) sendHeartbeat(leaving bool) {
 		Received: m.busGradientBytesReceived + m.lastTick.DirectBytesReceived, Widest: uint32(m.maxBlockMicroBatches),
 		OwnSum: m.cfg.CanKeepGradientIfSoleWorker, Alone: m.computesEntireBatch(), Reserve: m.isOnStandby, Idle: m.isOnStandby && m.plan.isOnStandby,
 		Address: m.cfg.AdvertiseAddress, Unreached: m.unreachablePeers(),
-		Machine: m.cfg.MachineName, HostIds: m.cfg.HostIDs, Release: api.Release,
+		Machine: m.cfg.MachineName, FormerMachine: m.cfg.FormerMachineName, HostIds: m.cfg.HostIDs, Release: api.Release,
 		Answers: true, Ranges: true, Relays: true, TimesBursts: true, // for the coordinators of release 8
 	}
 	if l := m.lastTick.DataLoadingStats; l != nil && m.outbox.JobID != "" {

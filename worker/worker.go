@@ -42,8 +42,10 @@ type Config struct {
 	// Machine is the name under which operators drain the worker. It should stay the same when the
 	// worker restarts with another ID. "" means ID.
 	Machine string
-	// HostIDs identify the worker's host. If a worker restarts with another ID and shares one of them with
-	// its former process, it keeps its health record.
+	// FormerMachine is the name that release 8 gave the machine, or "" if it is the same.
+	FormerMachine string
+	// HostIDs identify the worker's host, and begin with its host name. If a worker restarts with another ID and
+	// shares one of them with its former process, it keeps its health record.
 	HostIDs     []string
 	ClusterName string
 	// Threads is the number of compute threads, of which the worker uses at
@@ -209,7 +211,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	w.machine = NewMachine(MachineConfig{
 		MemoryBytes: uint64(cfg.MemoryBytes),
-		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, MachineName: cfg.Machine, HostIDs: cfg.HostIDs, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
+		ClusterName: cfg.ClusterName, WorkerID: cfg.ID, MachineName: cfg.Machine, FormerMachineName: cfg.FormerMachine, HostIDs: cfg.HostIDs, Threads: cfg.Threads, ChunkFloats: cfg.ChunkFloats,
 		Incarnation: w.gate.Incarnation, AdvertiseAddress: cmp.Or(cfg.AdvertiseAddress, w.peerMesh.ListenAddress()), CanKeepGradientIfSoleWorker: bus.SerializesMessages(cfg.Transport),
 	})
 	w.ctx, w.cancelTasks = context.WithCancel(context.Background())

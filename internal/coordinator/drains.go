@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"convoy/api"
 	"convoy/internal/apitext"
 	"convoy/internal/cluster/bus"
-	"convoy/internal/lists"
 )
 
 // These constants keep the Raft entry of a drain small, and its reason short enough for a table.
@@ -25,32 +23,22 @@ const (
 	maxDrainReasonLength = 200 // characters
 )
 
-// maxMachinesInError is how many machines the error about an unknown name lists.
-const maxMachinesInError = 20
-
-// FindMachines resolves the names of machines and the IDs of workers, also of lost ones. A machine that
-// was ever drained stays known, so that repeating `cluster undrain` succeeds while the machine is off.
+// FindMachines returns the machines that some names mean, also those whose workers are lost.
 func (s *jobService) FindMachines(ctx context.Context, req *api.FindMachinesRequest) (*api.Machines, error) {
 	if err := checkMachineCount(len(req.GetNames())); err != nil {
 		return nil, err
 	}
-	workers := s.replica.ClusterStatus(ctx).GetWorkers()
-	machineByName := map[string]string{}
-	for _, w := range workers {
-		machineByName[w.Id] = apitext.MachineOf(w)
-	}
-	for _, w := range workers { // a machine's name wins over an equal ID of a worker
-		machineByName[apitext.MachineOf(w)] = apitext.MachineOf(w)
-	}
+	cluster := s.replica.ClusterStatus(ctx)
+	finder := machineFinder{cluster, s.replica.FSM()}
 	var machines []string
 	for _, name := range req.GetNames() {
-		machine, known := machineByName[name]
-		if !known && s.replica.FSM().DrainTurn(name) == 0 {
-			return nil, unknownMachine(name, lists.Map(workers, apitext.MachineOf))
+		found, err := finder.find(name)
+		if err != nil {
+			return nil, err
 		}
-		machines = append(machines, cmp.Or(machine, name))
+		machines = append(machines, found...)
 	}
-	return s.describeMachines(machines, workers), nil
+	return s.describeMachines(machines, cluster.GetWorkers()), nil
 }
 
 func checkMachineCount(n int) error {
@@ -58,14 +46,6 @@ func checkMachineCount(n int) error {
 		return status.Errorf(codes.InvalidArgument, "%d machines in one call: name from 1 to %d", n, maxMachinesPerCall)
 	}
 	return nil
-}
-
-func unknownMachine(name string, machines []string) error {
-	if len(machines) == 0 {
-		return status.Errorf(codes.NotFound, "there is no machine or worker %.80q: the cluster has no workers", name)
-	}
-	slices.Sort(machines)
-	return status.Errorf(codes.NotFound, "there is no machine or worker %.80q: the machines are %s", name, lists.First(slices.Compact(machines), maxMachinesInError))
 }
 
 // describeMachines returns the drains and the live workers of the named machines. workers has the

@@ -119,6 +119,9 @@ type Job struct {
 	// WantsSecondWorker is true if the job has measured the speed of only one
 	// worker, and can afford to try an idle worker for comparison.
 	WantsSecondWorker bool
+	// RetriedWorkerID names a worker that was slow, and that the job tries again in
+	// place of its slowest worker. It is "" at most times.
+	RetriedWorkerID string
 
 	// ReplicaMemoryBytes is the number of bytes that the job needs on each coordinator
 	// while it is active. It must not exceed ClusterSnapshot.ReplicaMemoryLimitBytes.

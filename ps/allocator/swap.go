@@ -86,6 +86,9 @@ func (a *allocation) relativeStepTimes(j *jobShare) []float64 {
 	for i, w := range a.Workers {
 		costs[i] = fastest/w.speed() + cmp.Or(j.GradientBytesPerComputeSecond, assumedBytesPerComputeSecond)/cmp.Or(w.LinkBytesPerSecond, bestBandwidth)
 		switch {
+		case w.ID == j.RetriedWorkerID && w.SpeedIsGuess && (w.CurrentJobID == "" || w.CurrentJobID == j.ID):
+			costs[i] = 0 // The job gets the worker, and keeps it until it is measured.
+		case w.ID == j.RetriedWorkerID: // It must be as fast as the worker that it has replaced.
 		case w.CurrentJobID == j.ID:
 			costs[i] *= minSpeedupToSwapWorker / minSpeedupToReplaceLoadedWorker
 		case w.IsUnreliable:

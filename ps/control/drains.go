@@ -22,6 +22,18 @@ func (c *FSM) DrainOf(machine string) *api.Drain {
 	return nil
 }
 
+// NameInDrains returns the name under which a machine is drained and undrained. That is its own name,
+// except while a drain from release 8 has its former name. So an upgrade returns no machine to service.
+func (c *FSM) NameInDrains(machine, formerName string) string {
+	if formerName == "" || c.DrainOf(machine) != nil {
+		return machine
+	}
+	if d := c.DrainOf(formerName); d != nil && !d.Exact {
+		return formerName
+	}
+	return machine
+}
+
 // Drains returns the drains of all machines that are out of service, sorted by
 // the machine's name. The caller must not change the drains.
 func (c *FSM) Drains() []*api.Drain {
@@ -56,13 +68,14 @@ func (c *FSM) changeDrains(change *api.DrainChange, by string, nowUnixNanos int6
 			continue
 		}
 		c.state.DrainTurns[machine]++
-		drain := &api.Drain{Machine: machine, Reason: change.Reason, By: by, UnixNanos: nowUnixNanos}
+		drain := &api.Drain{Machine: machine, Reason: change.Reason, By: by, UnixNanos: nowUnixNanos, Exact: c.state.Version >= exactDrainsLogVersion}
 		switch i, found := c.searchDrains(machine); {
 		case found && !change.Drained:
 			c.state.Drains = slices.Delete(c.state.Drains, i, i+1)
 		case !found && change.Drained:
 			c.state.Drains = slices.Insert(c.state.Drains, i, drain)
 		case found && change.Reason != "" && change.Reason != c.state.Drains[i].Reason:
+			drain.Exact = c.state.Drains[i].Exact // a new reason returns no machine to service
 			c.state.Drains[i] = drain
 		}
 	}

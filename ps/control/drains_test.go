@@ -46,3 +46,24 @@ func TestDrains(t *testing.T) {
 		t.Errorf("a machine in service has the drain %v", d)
 	}
 }
+
+func TestDrainsOfRelease8OutlastTheNewNames(t *testing.T) {
+	type turns = map[string]uint64
+	c := sweepFSM()
+	c.state.Version = exactDrainsLogVersion - 1
+	give(c, drainEntry(true, "fan", turns{"a-lab": 0}))
+	c.state.Version = exactDrainsLogVersion
+	give(c, drainEntry(true, "disk", turns{"a-lab": 1, "b-lab": 0}))
+	c = throughSnapshot(t, c)
+	if name := c.NameInDrains("a-lab-1234", "a-lab"); name != "a-lab" {
+		t.Errorf("the upgraded host a.lab has left its drain, as %s", name)
+	}
+	if name := c.NameInDrains("b-lab-1234", "b-lab"); name != "b-lab-1234" {
+		t.Errorf("the drain of the host b-lab applies to b.lab, as %s", name)
+	}
+	give(c, drainEntry(false, "", turns{"a-lab": 2}))
+	give(c, drainEntry(true, "", turns{"a-lab": 3}))
+	if name := c.NameInDrains("a-lab-1234", "a-lab"); name != "a-lab-1234" {
+		t.Errorf("after its return to service, the host a.lab is still %s", name)
+	}
+}

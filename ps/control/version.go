@@ -28,7 +28,7 @@ import (
 //     cancellation of many jobs by one entry, resuming a failed job, and
 //     changes of a paused job's learning rates.
 //   - Version 11 adds the job key data.rules, and long lists of changes of the
-//     learning rates (job.LoopLogVersion).
+//     learning rates (job.LoopLogVersion). Its drains are exact (api.Drain.Exact).
 //
 // The FSM keeps the rules of the old versions, because it replays stored logs. A
 // cluster with such a log raises its version before it does anything else.
@@ -53,6 +53,9 @@ const (
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
 	CardImageFileFactsLogVersion = 8
+	// exactDrainsLogVersion is the first format version of the Raft log whose drains
+	// tell apart all host names.
+	exactDrainsLogVersion = 11
 )
 
 // LogVersionAtLeast reports whether the format version of the cluster's Raft log is

@@ -120,6 +120,7 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 			j.GradientBytesPerComputeSecond, j.HasTimeLeftForWorkerSwap = schedule.denseGradientBytes(m.trainState.Step())/step.SlowestWorkerCompute.Seconds(), schedule.timeLeft() > minTimeLeftForWorkerSwap
 			j.WantsSecondWorker = schedule.wantsSecondWorker()
 		}
+		j.RetriedWorkerID = schedule.retries.wantedWorkerID()
 	}
 	return j
 }
@@ -129,6 +130,9 @@ func describeJob(r *api.JobRecord, m *Machine) allocator.Job {
 // worker is slow.
 func (s *scheduler) wantsSecondWorker() bool {
 	if len(s.speeds.byWorker) != 1 || len(s.workers) != 1 || s.out.Now-s.firstPublishedAt < secondWorkerTrialDelay {
+		return false
+	}
+	if !s.retries.mayBegin(s.out.Now) {
 		return false
 	}
 	start := s.firstPublishedAt - slices.Collect(maps.Values(s.workers))[0].joinedAt - s.lastStepDuration

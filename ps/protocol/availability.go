@@ -51,12 +51,17 @@ func (d *Dispatcher) availabilityOf(workerID string) availability {
 	return available
 }
 
-// MachineName returns the name under which operators drain the worker with the given
-// ID and heartbeat.
-func MachineName(workerID string, h *api.Hello) string { return cmp.Or(h.Machine, workerID) }
+// MachineName returns the name of the machine of the worker with the given ID and heartbeat.
+func MachineName(workerID string, h *api.Hello) string { return cmp.Or(h.GetMachine(), workerID) }
+
+// nameInDrains returns the name under which operators drain a live worker.
+func (d *Dispatcher) nameInDrains(workerID string) string {
+	h := d.workers[workerID].Heartbeat
+	return d.cfg.FSM.NameInDrains(MachineName(workerID, h), h.FormerMachine)
+}
 
 func (d *Dispatcher) drainOf(workerID string) *api.Drain {
-	return d.cfg.FSM.DrainOf(MachineName(workerID, d.workers[workerID].Heartbeat))
+	return d.cfg.FSM.DrainOf(d.nameInDrains(workerID))
 }
 
 // updateDrainingWorkers lets each newly drained worker finish the step in which it
@@ -84,8 +89,8 @@ func (d *Dispatcher) updateDrainingWorkers() {
 func (d *Dispatcher) clearRecordsAfterMaintenance() {
 	before := d.drainTurnByMachine
 	d.drainTurnByMachine = map[string]uint64{}
-	for id, w := range d.workers {
-		machine := MachineName(id, w.Heartbeat)
+	for id := range d.workers {
+		machine := d.nameInDrains(id)
 		d.drainTurnByMachine[machine] = d.cfg.FSM.DrainTurn(machine)
 		turn, known := before[machine]
 		if hasNewCommand := known && turn != d.drainTurnByMachine[machine]; hasNewCommand || d.drainOf(id) != nil {
@@ -180,7 +185,7 @@ func (d *Dispatcher) OutOfServiceNote(job string) (note string) {
 		case w.tooOld:
 			tooOld = append(tooOld, id)
 		case d.drainOf(id) != nil:
-			drained = append(drained, MachineName(id, w.Heartbeat))
+			drained = append(drained, d.nameInDrains(id))
 		case containsSorted(d.bannedWorkers(job), id):
 			banned = append(banned, id)
 		case d.WorkerHealth(id).GetState() == health.StateHung:

@@ -365,6 +365,7 @@ func (d *Dispatcher) allocateWorkers() {
 			d.assignWorker(w.ID, to)
 		}
 	}
+	d.retrySlowWorkers()
 	for _, id := range d.allocation.JobsToEvict {
 		d.proposeAdmitOrYield(records[id])
 	}

@@ -46,6 +46,10 @@ type workerProfile struct {
 	linkBytesPerSecond  float64
 	speedMeasuredAt     time.Duration
 	bandwidthMeasuredAt time.Duration
+	// bestRelativeSpeed is the highest value that relativeSpeed has had.
+	bestRelativeSpeed float64
+	// failedRetries counts the retries in a row that have found the worker still slow.
+	failedRetries int
 }
 
 func (p *WorkerProfiles) findOrAddProfile(workerID string) *workerProfile {
@@ -66,6 +70,11 @@ func (p *WorkerProfiles) relativeSpeed(now time.Duration, workerID string, w *Wo
 		return p.byWorker[workerID].relativeSpeed
 	}
 	return float64(max(1, w.Heartbeat.Threads))
+}
+
+// potentialSpeed returns the relative speed that a worker may have if nothing slows it down.
+func (p *WorkerProfiles) potentialSpeed(workerID string, w *Worker) float64 {
+	return max(p.findOrAddProfile(workerID).bestRelativeSpeed, float64(max(1, w.Heartbeat.Threads)))
 }
 
 // knownSlowdown returns how many times as long a worker computes as another one. It
@@ -151,7 +160,7 @@ func (p *WorkerProfiles) updateRelativeSpeeds(now time.Duration, workers Workers
 		}
 		known.speedMeasuredAt = s.measuredAt
 		if speed > minSpeedRatioToUpdateProfile*known.relativeSpeed || known.relativeSpeed > minSpeedRatioToUpdateProfile*speed {
-			known.relativeSpeed = speed
+			known.relativeSpeed, known.bestRelativeSpeed = speed, max(known.bestRelativeSpeed, speed)
 		}
 	}
 }

@@ -99,6 +99,7 @@ type scheduler struct {
 	// gradients. Zero means no limit.
 	maxLeaderSumWorkers int
 	speeds              stageWorkerSpeeds
+	retries             slowWorkerRetries
 	prober              bandwidthProber
 	connectivity        connectivityTracker
 	// stageGradientLayout is the gradient layout of the training stage that is being
@@ -256,6 +257,7 @@ func (s *scheduler) observeTrainingStep(nextStep int) {
 		s.prober.rescanIfStepsSlowedDown(step, s.plan.eligibleWorkers)
 	}
 	s.profiles.updateRelativeSpeeds(s.out.Now, s.workers, &s.speeds)
+	s.observeRetry(s.out.Now - s.lastPublishedAt)
 	s.updateWorkerRoles(nextStep)
 	if s.selector.ObserveStep(step, typical) {
 		s.out.Log(logs.Event("scaling measured", zap.Int("step", s.results.step)), "step %d: %s", s.results.step, s.selector.ScalingSummary(s.job.Recipe.Batch))

@@ -161,8 +161,8 @@ func (all Workers) CheckHeartbeat(from string, heartbeat *api.Hello, now time.Du
 // heartbeatExceedsSizeLimits reports whether a field of a worker heartbeat is too long to be stored.
 func heartbeatExceedsSizeLimits(heartbeat *api.Hello) bool {
 	hostTooLong := len(heartbeat.HostIds) > maxHostIDs || slices.ContainsFunc(heartbeat.HostIds, func(id string) bool { return len(id) > maxWorkerAddressBytes })
-	isMachineNameInvalid := heartbeat.Machine != "" && bus.CheckName(heartbeat.Machine) != nil
-	if hostTooLong || isMachineNameInvalid {
+	isInvalid := func(name string) bool { return name != "" && bus.CheckName(name) != nil }
+	if hostTooLong || isInvalid(heartbeat.Machine) || isInvalid(heartbeat.FormerMachine) {
 		return true
 	}
 	identityTooLong := len(heartbeat.Incarnation) > MaxIncarnationBytes || len(heartbeat.Address) > maxWorkerAddressBytes

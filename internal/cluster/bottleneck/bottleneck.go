@@ -96,7 +96,7 @@ func Diagnose(t *api.Timing, r job.Recipe, c Capacity) {
 	d := s.diagnoseHungWorker()
 	if d.cause == "" {
 		d = s.diagnoseSlowSteps()
-		d.message += s.describeUnusedCapacity(d) + s.describeSpareWorkers() + s.describeWaitingWorkers()
+		d.message += s.describeUnusedCapacity(d) + c.describeSlowWorkers() + s.describeSpareWorkers() + s.describeWaitingWorkers()
 	}
 	t.Cause, t.Gain, t.Why, t.ModelChangingAdvice = d.cause, d.savableStepFraction, d.message, ""
 	if d.modelChange != "" {

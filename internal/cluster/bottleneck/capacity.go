@@ -1,9 +1,12 @@
 package bottleneck
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"convoy/api"
 	"convoy/internal/apitext"
@@ -23,12 +26,47 @@ type Capacity struct {
 	MaxWorkers int
 	// ClusterWorkers has all workers of the cluster, as in its status.
 	ClusterWorkers []*api.WorkerStatus
+	// SlowWorkers are those idle workers that the job does not use because they were slow.
+	SlowWorkers []SlowWorker
 }
 
-// idleWorkers returns the names of the workers that are in service and have no job.
+// A SlowWorker is an idle worker that was slow when it was last measured.
+type SlowWorker struct {
+	ID string
+	// StepRatio is how many times as long a step would have taken with it, in place of the job's slowest worker.
+	StepRatio float64
+	// RetryIn is the time until the job tries the worker again. It is NoRetry if that would cost too much.
+	RetryIn time.Duration
+}
+
+// NoRetry is a value of SlowWorker.RetryIn.
+const NoRetry time.Duration = math.MaxInt64
+
+func (c Capacity) isSlow(workerID string) bool {
+	return slices.ContainsFunc(c.SlowWorkers, func(w SlowWorker) bool { return w.ID == workerID })
+}
+
+// describeSlowWorkers says why idle workers are not used, and when the job tries one of them again.
+func (c Capacity) describeSlowWorkers() string {
+	if len(c.SlowWorkers) == 0 {
+		return ""
+	}
+	next := slices.MinFunc(c.SlowWorkers, func(a, b SlowWorker) int { return cmp.Compare(a.RetryIn, b.RetryIn) })
+	message := fmt.Sprintf(" %s is idle, because steps took %.1f times as long with it when it was last measured.", next.ID, next.StepRatio)
+	if next.RetryIn == NoRetry {
+		message += " Trying it again would cost too much time: restart its worker once the machine has recovered."
+	} else {
+		message += fmt.Sprintf(" The job tries it again in %s, and keeps it if it has recovered.", text.Roughly(max(next.RetryIn, time.Second)))
+	}
+	others := lists.Where(c.SlowWorkers, func(w SlowWorker) bool { return w.ID != next.ID })
+	ids := lists.Map(others, func(w SlowWorker) string { return w.ID })
+	return message + text.If(len(ids) > 0, " Also idle because they were slow: "+lists.First(ids, maxListedReasonsOrWorkers)+".")
+}
+
+// idleWorkers returns the names of the workers that are in service, have no job, and are not known to be slow.
 func (c Capacity) idleWorkers() []string {
 	idle := lists.Where(c.ClusterWorkers, func(w *api.WorkerStatus) bool {
-		return apitext.InService(w) && w.Job == "" && w.Problem == ""
+		return apitext.InService(w) && w.Job == "" && w.Problem == "" && !c.isSlow(w.Id)
 	})
 	return lists.Map(idle, (*api.WorkerStatus).GetId)
 }

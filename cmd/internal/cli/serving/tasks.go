@@ -18,6 +18,7 @@ import (
 	"convoy/cmd/internal/cli/joining"
 	"convoy/internal/cluster/compute"
 	"convoy/internal/coordinator"
+	"convoy/internal/system/host"
 	"convoy/train"
 	"convoy/worker"
 )
@@ -110,7 +111,7 @@ func (w ownWorker) run(ctx context.Context, server *coordinator.Server, cfg coor
 	id := cfg.ID + "-worker"
 	log := cfg.Log.With(zap.String("worker", id))
 	return train.RunLocalWorker(ctx, server, worker.Config{
-		ID: id, ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Device: w.device.OpenForWorker(log), ColocatedWorkerCount: 1,
+		ID: id, HostIDs: host.Identifiers(), ClusterName: cfg.Cluster, Threads: cmp.Or(w.threads, runtime.GOMAXPROCS(0)), Device: w.device.OpenForWorker(log), ColocatedWorkerCount: 1,
 		CacheDir: cli.DefaultCache(), MaxCacheBytes: cli.DefaultCacheBytes, FeatureCache: compute.NewFeatureCache(w.features),
 		AllowedDatasetLocations: cfg.Places, TLSKeys: cfg.Keys, CoordinatorConns: cl.Connections, Log: log,
 	})

@@ -31,8 +31,8 @@ shares of the current step, leave their jobs, and get no others until
 ` + "`coordinator cluster undrain`" + `, even after a reboot. The command returns once the
 workers are idle. If you interrupt it, the drain stays in force.
 
-NAME is a machine's name or the ID of one of its workers. A worker's machine is
-named by its --id, or else by its host.`,
+NAME is a host name, or the name of a machine or a worker as ` + "`cluster status`" + `
+prints it. A coordinator's ID means the worker of ` + "`serve --worker`" + `.`,
 		Example: `  coordinator cluster drain node7 --reason "new memory"`,
 		Args:    someMachines,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -62,9 +62,8 @@ func undrainCommand(r *remote.Flags) *cobra.Command {
 	return o.With(&cobra.Command{
 		Use:   "undrain NAME...",
 		Short: "Return drained machines to service",
-		Long: `Returns machines to service, so that their workers get jobs again. NAME is a
-machine's name or the ID of one of its workers. A machine that is not drained
-does not change.`,
+		Long: `Returns machines to service, so that their workers get jobs again. NAME is as for
+` + "`cluster drain`" + `. A machine that is not drained does not change.`,
 		Example: "  coordinator cluster undrain node7",
 		Args:    someMachines,
 		RunE: func(c *cobra.Command, args []string) error {

@@ -4,14 +4,11 @@ package workercmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -50,6 +47,7 @@ type options struct {
 	nats                      cli.URLs
 	cluster, id               string
 	machine                   string // no flag: the stable part of a generated id
+	formerMachine             string // see worker.Config
 	threads, perMachine       int
 	device                    device.Flag
 	background                bool
@@ -182,7 +180,14 @@ func isOwnInsecureCluster(ctx context.Context, addresses string) bool {
 
 // connectAndWork runs the worker with its key and its probes, until ctx ends. member and gpu may be nil.
 func (f options) connectAndWork(ctx context.Context, member *joining.Membership, gpu nn.Device, log *zap.Logger) error {
-	ring, err := f.openKey(member != nil)
+	hostName, _ := os.Hostname() // "" if it fails
+	origin := namedKey
+	if member != nil {
+		var release func()
+		origin, release = claimKey(member.Dir, hostName)
+		defer release()
+	}
+	ring, err := f.openKey(origin, hostName)
 	if err != nil {
 		return err
 	}
@@ -210,7 +215,7 @@ func (f options) connectAndWork(ctx context.Context, member *joining.Membership,
 	}
 	return cli.KeepConnected(ctx, cl, log, func() error {
 		return f.work(ctx, cl, worker.Config{
-			ID: f.id, Machine: f.machine, HostIDs: host.Identifiers(), ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Device: gpu, CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
+			ID: f.id, Machine: f.machine, FormerMachine: f.formerMachine, HostIDs: host.Identifiers(), ClusterName: f.cluster, Threads: f.threadsOn(runtime.GOMAXPROCS(0)), Device: gpu, CacheDir: f.cache, MaxCacheBytes: f.cacheSize, MaxDatasetMemoryBytes: f.memory,
 			FeatureCache: compute.NewFeatureCache(f.features), AllowedDatasetLocations: f.places, AdvertiseAddress: f.peerAdvertise, TLSKeys: ring, CoordinatorConns: cl.Connections, Metrics: count, Log: log,
 		})
 	})
@@ -242,39 +247,4 @@ func (f options) work(ctx context.Context, cl *client.Client, cfg worker.Config)
 // addresses returns all that the worker listens on or dials.
 func (f options) addresses() []string {
 	return append([]string{f.addr, f.probes.Metrics, f.peerAddress("")}, f.nats.List...)
-}
-
-// openKey returns the key or nil, and chooses a name that it allows. A key from a token has the
-// machine's name already, and a key of the account gets the worker's name.
-func (f *options) openKey(fromToken bool) (*keys.Ring, error) {
-	if f.id == "" && f.security.Dir == "" {
-		f.generateID(machineName())
-	}
-	ring, err := f.security.Open(keys.Identity{Role: keys.Worker, Name: f.id}, f.addresses()...)
-	switch {
-	case ring == nil:
-	case f.id == "" && fromToken:
-		f.generateID(ring.Self().Name)
-	case f.id == "":
-		f.generateID(ring.Self().Name + "-" + machineName())
-	case !ring.Self().Covers(f.id) && fromToken: // the cluster chose the key's name
-		f.id = ring.Self().Name + "-" + f.id
-	case !ring.Self().Covers(f.id):
-		err = failure.Usagef("--id %s: the key allows only %s, and names that begin with %[2]s-", f.id, ring.Self().Name)
-	}
-	return ring, err
-}
-
-var notInName = regexp.MustCompile(`[^a-z0-9_-]+`)
-
-func machineName() string {
-	name, _ := os.Hostname() // "" if it fails
-	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(cmp.Or(name, "worker")), "-"), "-")
-}
-
-// generateID names the worker after its machine, and adds the process id and random letters.
-// Containers in the host's network share its name, and all are process 1.
-func (f *options) generateID(machine string) {
-	f.machine = machine[:min(len(machine), 40)]
-	f.id = f.machine + "-" + strconv.Itoa(os.Getpid()) + "-" + strings.ToLower(rand.Text()[:4])
 }

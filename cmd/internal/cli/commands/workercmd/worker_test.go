@@ -30,12 +30,32 @@ func TestWorkersShareTheCores(t *testing.T) {
 
 func TestDefaultIDIsAName(t *testing.T) {
 	var first, second options
-	first.generateID("lab-")
-	second.generateID("lab-")
+	first.generateID("lab-", "lab-")
+	second.generateID("lab-", "lab-")
 	if err := bus.CheckName(first.id); err != nil {
 		t.Error(err)
 	}
 	if first.machine != "lab-" || second.machine != "lab-" {
 		t.Errorf("two workers of one host have the machines %q and %q", first.machine, second.machine)
 	}
+}
+
+func TestHostsThatShareAKeyFromAToken(t *testing.T) {
+	dir := t.TempDir()
+	start := func(host string, want keyOrigin) (stop func()) {
+		t.Helper()
+		origin, stop := claimKey(dir, host)
+		if origin != want {
+			t.Errorf("%s: the key's origin is %d, want %d", host, origin, want)
+		}
+		return stop
+	}
+	start("3f2a9c", ownTokenKey)()
+	stopFirst := start("node1", ownTokenKey) // the same machine under a new name
+	start("Node1", ownTokenKey)()            // a second worker there
+	start("node2", sharedTokenKey)()
+	stopFirst()
+	stopOther := start("node2", sharedTokenKey) // after a reboot of both, it starts first
+	start("node1", ownTokenKey)()
+	stopOther()
 }
