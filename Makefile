@@ -97,7 +97,8 @@ wheels: ## bin/wheels: only the Python package's wheels for SYSTEMS
 	tools/wheels.sh bin/wheels $(WHEELS)
 
 .PHONY: reference
-reference: build ## docs/reference: generate commands.md and job-keys.md from the help texts
+reference: build ## docs/reference: generate commands.md and job-keys.md from the help texts, and grpc.md from api/*.proto
+	$(TEST) ./internal/coordinator -run '^TestGRPCReference$$' -update
 	go -C tools run ./man markdown "$(CURDIR)/docs/reference" "$(CURDIR)/bin/coordinator" "$(CURDIR)/bin/worker"
 
 bin/debian.tar:
@@ -146,7 +147,7 @@ RELEASE := released-all:60m test-large:90m race-all:60m faults:60m avx512:70m gp
 	lifetime:40m projects:30m random-jobs:20m layouts:30m fuzz:40m modules:60m oldest:90m interop:60m \
 	platforms:60m arm64-all:40m wheels:60m vet-systems:20m windows:30m dist-test:30m \
 	compose-test:30m s3-test:30m slurm-test:30m kubernetes-test:40m \
-	python-test:30m browser:20m manifests:20m computers:20m
+	python-test:30m grpc-guide:20m browser:20m manifests:20m computers:20m
 
 .PHONY: release-check
 release-check: ## all that CI does not always run; continues where it stopped; ALL_SEEDS=1 takes all seeds; needs root
@@ -195,6 +196,20 @@ python-test: selection ## the Python package from a git URL and from a wheel; it
 	$(CHANGED) -reads "python .python-version examples README.md docs/guides/python.md docs/guides/pytorch.md $(INTERFACES) \
 		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
 		cmd/internal/cli cmd/internal/cli/commands/modulecmd internal/data/examples infer internal/modelfile internal/hub" $@ tools/python-test.sh
+
+GRPCURL := github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4
+
+bin/grpc/grpcurl:
+	$(NO_CGO) GOBIN="$(CURDIR)/bin/grpc" go install $(GRPCURL)
+
+.PHONY: grpc-guide
+grpc-guide: build selection ## the commands of docs/guides/grpc.md, with grpcurl and with generated Python stubs; needs jq
+	$(CHANGED) -reads "docs/guides/grpc.md docs/reference/grpc.md api keys internal/coordinator test/manual" $@ $(MAKE) --old-file=build grpc-guide-always
+
+.PHONY: grpc-guide-always
+grpc-guide-always: build bin/grpc/grpcurl
+	python=$$(tools/venv.sh grpc 'grpcio-tools>=1.86.1') && TEST_GRPC_TOOLS="$(CURDIR)/bin/grpc:$$python/bin" \
+		TEST_LONG=1 $(PROGRAMS) $(TEST) -tags $(LONG) ./test/manual -run '^TestTranscripts$$/pages/grpc.md'
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones; no change of a script is lost

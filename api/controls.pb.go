@@ -21,6 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// FindMachinesRequest has names as `coordinator cluster drain` takes them.
 type FindMachinesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"` // names of machines, IDs of workers or coordinators, or host names; at most 1000
@@ -65,6 +66,7 @@ func (x *FindMachinesRequest) GetNames() []string {
 	return nil
 }
 
+// Machines has the machines that a call has found or changed.
 type Machines struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Machines         []*MachineStatus       `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`                                            // sorted by name
@@ -117,10 +119,11 @@ func (x *Machines) GetWorkersInService() uint32 {
 	return 0
 }
 
+// MachineStatus is a machine with its drain and its workers.
 type MachineStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`       // as in WorkerStatus.machine
-	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`      // see DrainChange
+	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`      // how often it was drained or undrained; DrainChange needs this number
 	Drain         *Drain                 `protobuf:"bytes,3,opt,name=drain,proto3" json:"drain,omitempty"`     // unset while it is in service
 	Workers       []*WorkerStatus        `protobuf:"bytes,4,rep,name=workers,proto3" json:"workers,omitempty"` // only the live ones
 	unknownFields protoimpl.UnknownFields
@@ -185,10 +188,11 @@ func (x *MachineStatus) GetWorkers() []*WorkerStatus {
 	return nil
 }
 
+// CancelJobsRequest names the jobs to cancel.
 type CancelJobsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobRequest          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // whole IDs, each with its resumed_failures; at most 1000
-	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Jobs          []*JobRequest          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                    // whole IDs, each with its resumed_failures; at most 1000
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only say what would be cancelled
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -77,13 +77,24 @@ func (LogState) EnumDescriptor() ([]byte, []int) {
 	return file_jobs_proto_rawDescGZIP(), []int{0}
 }
 
+// SubmitRequest describes a job. For the built-in digits, the field set is enough.
 type SubmitRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	RequestId string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // 16 to 64 characters of [0-9a-z-]
-	JobFile   []byte                 `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`       // YAML, in the form that job.Parse reads
-	Manifest  []byte                 `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                    // JSON of data.Manifest; empty for built-in data
-	Owner     string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                          // the user's name, for fair shares of the workers
-	Copies    *Copies                `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"`                        // in the data set
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Any 16 to 64 characters of 0-9, a-z and -, such as a UUID. Repeating a call with the same ID returns the same
+	// job. If it is empty, the coordinator chooses one, so each call starts another job.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A job file in YAML or JSON. It may be empty if set or base_job describes the job.
+	JobFile []byte `protobuf:"bytes,2,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`
+	// Settings that override the job file, each as for the flag --set: "optimizer.lr=0.05".
+	Set []string `protobuf:"bytes,6,rep,name=set,proto3" json:"set,omitempty"`
+	// The ID of an earlier job whose data set, initial weights and job file this job takes, in place of
+	// job_file and manifest. A user may name only that user's own jobs. The field set then cannot change the data.
+	BaseJob string `protobuf:"bytes,7,opt,name=base_job,json=baseJob,proto3" json:"base_job,omitempty"`
+	// The data set's manifest, whose shards the cluster must have. It is the file in the folder manifests of an
+	// imported set, and empty for the built-in digits.
+	Manifest []byte  `protobuf:"bytes,3,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Owner    string  `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`   // the user's name, for fair shares of the workers; with TLS it is the name in the caller's key
+	Copies   *Copies `protobuf:"bytes,5,opt,name=copies,proto3" json:"copies,omitempty"` // what the client has found out about the images, for the job's cautions; optional
 	// Width divided by height, of at most 64 training photos; empty if all images have one size.
 	AspectRatios []float32 `protobuf:"fixed32,10,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`
 	// Lines for people that say where the files of the data set may mean something else; at most 8 KiB in all.
@@ -139,6 +150,20 @@ func (x *SubmitRequest) GetJobFile() []byte {
 	return nil
 }
 
+func (x *SubmitRequest) GetSet() []string {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *SubmitRequest) GetBaseJob() string {
+	if x != nil {
+		return x.BaseJob
+	}
+	return ""
+}
+
 func (x *SubmitRequest) GetManifest() []byte {
 	if x != nil {
 		return x.Manifest
@@ -181,9 +206,10 @@ func (x *SubmitRequest) GetFolds() []*SubmitRequest {
 	return nil
 }
 
+// SubmitResponse has the job that was submitted.
 type SubmitResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           *JobStatus             `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Job           *JobStatus             `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"` // its status; the field job in it is its ID
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -225,6 +251,7 @@ func (x *SubmitResponse) GetJob() *JobStatus {
 	return nil
 }
 
+// ListRequest asks for a page of jobs.
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Query         *JobQuery              `protobuf:"bytes,60,opt,name=query,proto3" json:"query,omitempty"`                          // unset means all jobs, which must then fit into one answer
@@ -349,7 +376,7 @@ func (x *JobQuery) GetWithoutFolds() bool {
 // ListResponse is one page of the jobs that a query chooses.
 type ListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobStatus           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	Jobs          []*JobStatus           `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                           // the jobs on this page
 	Queried       bool                   `protobuf:"varint,60,opt,name=queried,proto3" json:"queried,omitempty"`                                   // always true; clients of release 8 read it
 	NextPageToken string                 `protobuf:"bytes,61,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"` // empty on the last page; valid after deletions and at any leader
 	Total         uint64                 `protobuf:"varint,62,opt,name=total,proto3" json:"total,omitempty"`                                       // jobs that match the query; only on the first page
@@ -415,9 +442,10 @@ func (x *ListResponse) GetTotal() uint64 {
 	return 0
 }
 
+// JobRequest names a job.
 type JobRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`    // the job's ID, from JobStatus.job
 	Best  bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"` // for Model: the best checkpoint instead of the newest
 	// For Cancel: near the call's deadline, answer with a job that is still saving
 	// its state. The caller then asks again. Otherwise the job ends there unsaved.
@@ -492,7 +520,7 @@ func (x *JobRequest) GetResumedFailures() uint32 {
 // caller was faster. So a retry never undoes later changes.
 type TurnRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`          // the job's ID
 	Turn          *uint64                `protobuf:"varint,2,opt,name=turn,proto3,oneof" json:"turn,omitempty"` // default: the current turn
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -542,10 +570,11 @@ func (x *TurnRequest) GetTurn() uint64 {
 	return 0
 }
 
+// LogsRequest asks for a job's events.
 type LogsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Follow        bool                   `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`        // the job's ID
+	Follow        bool                   `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"` // also send later events, until the job has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,12 +623,13 @@ func (x *LogsRequest) GetFollow() bool {
 	return false
 }
 
+// LogLine is one event of a job, as `coordinator job logs` prints it.
 type LogLine struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
-	Replica       string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	Ending        *Ending                `protobuf:"bytes,4,opt,name=ending,proto3" json:"ending,omitempty"` // only in the line with which the job ends, and not in those of format versions 1 and 2
+	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // when it happened
+	Replica       string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`                       // the ID of the coordinator that logged it
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`                             // the event, for people
+	Ending        *Ending                `protobuf:"bytes,4,opt,name=ending,proto3" json:"ending,omitempty"`                         // only in the line with which the job ends, and not in those of format versions 1 and 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,9 +692,10 @@ func (x *LogLine) GetEnding() *Ending {
 	return nil
 }
 
+// Piece is a part of a file. The pieces of a stream, in their order, are the whole file.
 type Piece struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`                             // at most 1 MiB
 	FileBytes     int64                  `protobuf:"varint,2,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the whole file; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -714,10 +745,11 @@ func (x *Piece) GetFileBytes() int64 {
 	return 0
 }
 
+// RowsRequest asks for a job's ledger.
 type RowsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`    // the job's ID
+	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"` // the first step, from 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -802,15 +834,16 @@ func (*ClusterRequest) Descriptor() ([]byte, []int) {
 	return file_jobs_proto_rawDescGZIP(), []int{11}
 }
 
+// ClusterStatus describes the coordinators and the workers.
 type ClusterStatus struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
-	Cluster           string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Leader            string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"` // replica ID, empty if no leader is known
-	Term              uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	Replicas          []*ReplicaStatus       `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Workers           []*WorkerStatus        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
-	ArithmeticVersion uint32                 `protobuf:"varint,6,opt,name=arithmetic_version,json=arithmeticVersion,proto3" json:"arithmetic_version,omitempty"`
-	Uid               string                 `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"` // unique ID of this cluster, empty until its first leader has created it
+	Cluster           string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`                                               // the cluster's name
+	Leader            string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`                                                 // replica ID, empty if no leader is known
+	Term              uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`                                                    // Raft's term, which rises with each election
+	Replicas          []*ReplicaStatus       `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`                                             // the coordinators
+	Workers           []*WorkerStatus        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`                                               // the workers, including recently lost ones
+	ArithmeticVersion uint32                 `protobuf:"varint,6,opt,name=arithmetic_version,json=arithmeticVersion,proto3" json:"arithmetic_version,omitempty"` // workers need the same number, so that they compute the same bits
+	Uid               string                 `protobuf:"bytes,7,opt,name=uid,proto3" json:"uid,omitempty"`                                                       // unique ID of this cluster, empty until its first leader has created it
 	// How many more coordinators may fail before the cluster loses its majority. Voters that do not
 	// answer, or that lag, count as failed. Unset unless the leader has answered.
 	SurvivableFailures *uint32 `protobuf:"varint,8,opt,name=survivable_failures,json=survivableFailures,proto3,oneof" json:"survivable_failures,omitempty"`
@@ -904,9 +937,10 @@ func (x *ClusterStatus) GetSurvivableFailures() uint32 {
 	return 0
 }
 
+// AddReplicaRequest names a coordinator that is to become a member.
 type AddReplicaRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                      // the coordinator's ID
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`                            // gRPC, host:port
 	RaftAddress   string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"` // host:port
 	unknownFields protoimpl.UnknownFields
@@ -964,9 +998,10 @@ func (x *AddReplicaRequest) GetRaftAddress() string {
 	return ""
 }
 
+// RemoveReplicaRequest names the member to remove.
 type RemoveReplicaRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // the coordinator's ID
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1008,6 +1043,7 @@ func (x *RemoveReplicaRequest) GetId() string {
 	return ""
 }
 
+// TransferLeaderRequest names the coordinator that is to lead.
 type TransferLeaderRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`     // empty: the most suitable voter
@@ -1060,12 +1096,13 @@ func (x *TransferLeaderRequest) GetFrom() string {
 	return ""
 }
 
+// ReplicaStatus describes a coordinator.
 type ReplicaStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address        string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // gRPC
-	RaftAddress    string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
-	Reachable      bool                   `protobuf:"varint,4,opt,name=reachable,proto3" json:"reachable,omitempty"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                                  // its ID
+	Address        string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`                                        // host:port of its gRPC API
+	RaftAddress    string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`             // host:port for Raft
+	Reachable      bool                   `protobuf:"varint,4,opt,name=reachable,proto3" json:"reachable,omitempty"`                                   // it has answered the coordinator that reports
 	Nats           bool                   `protobuf:"varint,5,opt,name=nats,proto3" json:"nats,omitempty"`                                             // connected to NATS
 	Job            string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`                                                // job of which the replica holds a state
 	Step           uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                                             // the state that it holds
@@ -1269,26 +1306,27 @@ func (x *WebPage) GetNeedsToken() bool {
 	return false
 }
 
+// WorkerStatus describes a worker.
 type WorkerStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Job            string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
-	Step           uint64                 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
-	Threads        uint32                 `protobuf:"varint,4,opt,name=threads,proto3" json:"threads,omitempty"`
-	Low            uint32                 `protobuf:"varint,5,opt,name=low,proto3" json:"low,omitempty"` // the first of ranges
-	High           uint32                 `protobuf:"varint,6,opt,name=high,proto3" json:"high,omitempty"`
-	Problem        string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                                 // its ID
+	Job            string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`                                               // the ID of its job, or empty
+	Step           uint64                 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`                                            // the step of the state that it holds
+	Threads        uint32                 `protobuf:"varint,4,opt,name=threads,proto3" json:"threads,omitempty"`                                      // the number of its compute threads
+	Low            uint32                 `protobuf:"varint,5,opt,name=low,proto3" json:"low,omitempty"`                                              // the first micro-batch of the first of ranges
+	High           uint32                 `protobuf:"varint,6,opt,name=high,proto3" json:"high,omitempty"`                                            // the micro-batch after that range
+	Problem        string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`                                       // what is wrong with it, for people; empty if nothing is
 	UpSeconds      float64                `protobuf:"fixed64,8,opt,name=up_seconds,json=upSeconds,proto3" json:"up_seconds,omitempty"`                // since the worker's process started
 	ComputeSeconds float64                `protobuf:"fixed64,9,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"` // part of up_seconds spent computing
 	WaitSeconds    float64                `protobuf:"fixed64,10,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`         // under this leader, time in which its share was complete and another worker's was not
 	Ranges         []*Block               `protobuf:"bytes,11,rep,name=ranges,proto3" json:"ranges,omitempty"`                                        // its micro-batches in the current plan
 	Reserve        bool                   `protobuf:"varint,12,opt,name=reserve,proto3" json:"reserve,omitempty"`                                     // it has no state, and takes no gradients
-	Loading        *Loading               `protobuf:"bytes,13,opt,name=loading,proto3" json:"loading,omitempty"`
-	Machine        string                 `protobuf:"bytes,14,opt,name=machine,proto3" json:"machine,omitempty"`                                  // the name under which it is drained: its ID, without any generated ending
-	Health         *WorkerHealth          `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`                                    // unset unless its machine has had repeated faults, or hangs
-	Drain          *Drain                 `protobuf:"bytes,16,opt,name=drain,proto3" json:"drain,omitempty"`                                      // set while its machine is drained; it is out of service once job is empty
-	Host           string                 `protobuf:"bytes,17,opt,name=host,proto3" json:"host,omitempty"`                                        // the host name of its machine, as the worker reports it; empty if unknown
-	FormerMachine  string                 `protobuf:"bytes,18,opt,name=former_machine,json=formerMachine,proto3" json:"former_machine,omitempty"` // the name that release 8 gave the machine, if that differs
+	Loading        *Loading               `protobuf:"bytes,13,opt,name=loading,proto3" json:"loading,omitempty"`                                      // how it gets its job's data
+	Machine        string                 `protobuf:"bytes,14,opt,name=machine,proto3" json:"machine,omitempty"`                                      // the name under which it is drained
+	Health         *WorkerHealth          `protobuf:"bytes,15,opt,name=health,proto3" json:"health,omitempty"`                                        // unset unless its machine has had repeated faults, or hangs
+	Drain          *Drain                 `protobuf:"bytes,16,opt,name=drain,proto3" json:"drain,omitempty"`                                          // set while its machine is drained; it is out of service once job is empty
+	Host           string                 `protobuf:"bytes,17,opt,name=host,proto3" json:"host,omitempty"`                                            // the host name of its machine, as the worker reports it; empty if unknown
+	FormerMachine  string                 `protobuf:"bytes,18,opt,name=former_machine,json=formerMachine,proto3" json:"former_machine,omitempty"`     // the name that release 8 gave the machine, if that differs
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1526,71 +1564,71 @@ func (x *WorkerHealth) GetRetrySeconds() float64 {
 // since the last commit.
 type JobStatus struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
-	Job                string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Name               string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Phase              Phase                  `protobuf:"varint,3,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
-	Reason             string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                           // why the job failed or stopped early, or what it is waiting for
-	Recipe             string                 `protobuf:"bytes,5,opt,name=recipe,proto3" json:"recipe,omitempty"`                           // canonical JSON
-	RecipeHash         string                 `protobuf:"bytes,6,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"` // 64 hex digits
-	Step               uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                              // steps done, including evaluations
-	Steps              uint64                 `protobuf:"varint,8,opt,name=steps,proto3" json:"steps,omitempty"`                            // number of steps in the job, including evaluations
-	Committed          uint64                 `protobuf:"varint,9,opt,name=committed,proto3" json:"committed,omitempty"`
-	Epoch              uint32                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"` // epoch of the last step done, from 1
-	Epochs             uint32                 `protobuf:"varint,11,opt,name=epochs,proto3" json:"epochs,omitempty"`
-	TrainLoss          float64                `protobuf:"fixed64,12,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"` // mean over the examples of the last training step
-	HasTrainLoss       bool                   `protobuf:"varint,13,opt,name=has_train_loss,json=hasTrainLoss,proto3" json:"has_train_loss,omitempty"`
-	TestAccuracy       float64                `protobuf:"fixed64,14,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // in the last evaluation of the test examples, 0 to 1
-	TestLoss           float64                `protobuf:"fixed64,15,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
-	HasTest            bool                   `protobuf:"varint,16,opt,name=has_test,json=hasTest,proto3" json:"has_test,omitempty"`
-	ImagesPerSecond    float64                `protobuf:"fixed64,17,opt,name=images_per_second,json=imagesPerSecond,proto3" json:"images_per_second,omitempty"` // training examples, average over the last seconds
-	Digest             string                 `protobuf:"bytes,18,opt,name=digest,proto3" json:"digest,omitempty"`                                              // digest of the last state for which one was due, 64 hex digits
-	DigestStep         uint64                 `protobuf:"varint,19,opt,name=digest_step,json=digestStep,proto3" json:"digest_step,omitempty"`
-	Workers            uint32                 `protobuf:"varint,20,opt,name=workers,proto3" json:"workers,omitempty"`                                  // number of workers in the current plan
-	TrainingSteps      uint64                 `protobuf:"varint,21,opt,name=training_steps,json=trainingSteps,proto3" json:"training_steps,omitempty"` // training steps done
-	TrainingStepsTotal uint64                 `protobuf:"varint,22,opt,name=training_steps_total,json=trainingStepsTotal,proto3" json:"training_steps_total,omitempty"`
+	Job                string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`                                                                                                                // the job's ID
+	Name               string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                                                                                              // the name in its job file, or its model's
+	Phase              Phase                  `protobuf:"varint,3,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`                                                                                      // where the job is in its life
+	Reason             string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                                                                                                          // why the job failed or stopped early, or what it is waiting for
+	Recipe             string                 `protobuf:"bytes,5,opt,name=recipe,proto3" json:"recipe,omitempty"`                                                                                                          // all settings that determine the model, as canonical JSON
+	RecipeHash         string                 `protobuf:"bytes,6,opt,name=recipe_hash,json=recipeHash,proto3" json:"recipe_hash,omitempty"`                                                                                // the SHA-256 of recipe, 64 hex digits
+	Step               uint64                 `protobuf:"varint,7,opt,name=step,proto3" json:"step,omitempty"`                                                                                                             // steps done, including evaluations
+	Steps              uint64                 `protobuf:"varint,8,opt,name=steps,proto3" json:"steps,omitempty"`                                                                                                           // number of steps in the job, including evaluations
+	Committed          uint64                 `protobuf:"varint,9,opt,name=committed,proto3" json:"committed,omitempty"`                                                                                                   // steps that a majority of the coordinators has recorded on disk
+	Epoch              uint32                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                                                                          // epoch of the last step done, from 1
+	Epochs             uint32                 `protobuf:"varint,11,opt,name=epochs,proto3" json:"epochs,omitempty"`                                                                                                        // the number of epochs in the job
+	TrainLoss          float64                `protobuf:"fixed64,12,opt,name=train_loss,json=trainLoss,proto3" json:"train_loss,omitempty"`                                                                                // mean over the examples of the last training step
+	HasTrainLoss       bool                   `protobuf:"varint,13,opt,name=has_train_loss,json=hasTrainLoss,proto3" json:"has_train_loss,omitempty"`                                                                      // false before the first training step
+	TestAccuracy       float64                `protobuf:"fixed64,14,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"`                                                                       // in the last evaluation of the test examples, 0 to 1
+	TestLoss           float64                `protobuf:"fixed64,15,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`                                                                                   // the mean loss in that evaluation
+	HasTest            bool                   `protobuf:"varint,16,opt,name=has_test,json=hasTest,proto3" json:"has_test,omitempty"`                                                                                       // false before the first evaluation of the test examples
+	ImagesPerSecond    float64                `protobuf:"fixed64,17,opt,name=images_per_second,json=imagesPerSecond,proto3" json:"images_per_second,omitempty"`                                                            // training examples, average over the last seconds
+	Digest             string                 `protobuf:"bytes,18,opt,name=digest,proto3" json:"digest,omitempty"`                                                                                                         // the digest of the state at digest_step, 64 hex digits; a finished job has the same one as `coordinator train`
+	DigestStep         uint64                 `protobuf:"varint,19,opt,name=digest_step,json=digestStep,proto3" json:"digest_step,omitempty"`                                                                              // the number of steps that led to the state with that digest
+	Workers            uint32                 `protobuf:"varint,20,opt,name=workers,proto3" json:"workers,omitempty"`                                                                                                      // number of workers in the current plan
+	TrainingSteps      uint64                 `protobuf:"varint,21,opt,name=training_steps,json=trainingSteps,proto3" json:"training_steps,omitempty"`                                                                     // training steps done
+	TrainingStepsTotal uint64                 `protobuf:"varint,22,opt,name=training_steps_total,json=trainingStepsTotal,proto3" json:"training_steps_total,omitempty"`                                                    // the number of training steps in the job
 	WorkersUsed        map[string]uint64      `protobuf:"bytes,23,rep,name=workers_used,json=workersUsed,proto3" json:"workers_used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // worker ID → committed partials of training steps
-	SubmittedUnixNanos int64                  `protobuf:"varint,24,opt,name=submitted_unix_nanos,json=submittedUnixNanos,proto3" json:"submitted_unix_nanos,omitempty"`
-	StartedUnixNanos   int64                  `protobuf:"varint,25,opt,name=started_unix_nanos,json=startedUnixNanos,proto3" json:"started_unix_nanos,omitempty"`
-	EndedUnixNanos     int64                  `protobuf:"varint,26,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`
-	JobFile            string                 `protobuf:"bytes,27,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`                            // the resolved job file
-	CheckpointSha256   string                 `protobuf:"bytes,28,opt,name=checkpoint_sha256,json=checkpointSha256,proto3" json:"checkpoint_sha256,omitempty"` // digest of the newest recorded checkpoint
-	CheckpointStep     uint64                 `protobuf:"varint,29,opt,name=checkpoint_step,json=checkpointStep,proto3" json:"checkpoint_step,omitempty"`
-	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`            // 0 to 1
-	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"`  // false if there are at most 5 classes
-	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                     // how often the job was paused or resumed
-	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                                // for people: what a step costs and what more workers gain; empty until it is measured
-	Sums               string                 `protobuf:"bytes,34,opt,name=sums,proto3" json:"sums,omitempty"`                                      // for people: who adds the gradients of a running job
-	Best               *Evaluated             `protobuf:"bytes,35,opt,name=best,proto3" json:"best,omitempty"`                                      // the state in the best recorded checkpoint, if there is one
-	BestSha256         string                 `protobuf:"bytes,36,opt,name=best_sha256,json=bestSha256,proto3" json:"best_sha256,omitempty"`        // digest of that checkpoint
-	StoppedEarly       bool                   `protobuf:"varint,37,opt,name=stopped_early,json=stoppedEarly,proto3" json:"stopped_early,omitempty"` // by the recipe's early_stop; steps and training_steps_total then end there
-	Timing             *Timing                `protobuf:"bytes,41,opt,name=timing,proto3" json:"timing,omitempty"`                                  // of a job that takes steps, once some are measured
-	Priority           int32                  `protobuf:"zigzag32,38,opt,name=priority,proto3" json:"priority,omitempty"`
-	Owner              string                 `protobuf:"bytes,39,opt,name=owner,proto3" json:"owner,omitempty"`
-	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"` // ID of the sweep whose trial it is, or empty
-	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`   // sorted
-	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`
-	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"`                      // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
-	Cause              Cause                  `protobuf:"varint,101,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"` // of a job that failed
+	SubmittedUnixNanos int64                  `protobuf:"varint,24,opt,name=submitted_unix_nanos,json=submittedUnixNanos,proto3" json:"submitted_unix_nanos,omitempty"`                                                    // when the job was submitted
+	StartedUnixNanos   int64                  `protobuf:"varint,25,opt,name=started_unix_nanos,json=startedUnixNanos,proto3" json:"started_unix_nanos,omitempty"`                                                          // when it started, or 0
+	EndedUnixNanos     int64                  `protobuf:"varint,26,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`                                                                // when it ended, or 0
+	JobFile            string                 `protobuf:"bytes,27,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`                                                                                        // the resolved job file
+	CheckpointSha256   string                 `protobuf:"bytes,28,opt,name=checkpoint_sha256,json=checkpointSha256,proto3" json:"checkpoint_sha256,omitempty"`                                                             // the SHA-256 of the file that Jobs.Model sends, 64 hex digits
+	CheckpointStep     uint64                 `protobuf:"varint,29,opt,name=checkpoint_step,json=checkpointStep,proto3" json:"checkpoint_step,omitempty"`                                                                  // the number of steps that led to that checkpoint
+	TestTop5           float64                `protobuf:"fixed64,30,opt,name=test_top5,json=testTop5,proto3" json:"test_top5,omitempty"`                                                                                   // 0 to 1
+	HasTestTop5        bool                   `protobuf:"varint,31,opt,name=has_test_top5,json=hasTestTop5,proto3" json:"has_test_top5,omitempty"`                                                                         // false if there are at most 5 classes
+	Turn               uint64                 `protobuf:"varint,32,opt,name=turn,proto3" json:"turn,omitempty"`                                                                                                            // how often the job was paused or resumed
+	Scaling            string                 `protobuf:"bytes,33,opt,name=scaling,proto3" json:"scaling,omitempty"`                                                                                                       // for people: what a step costs and what more workers gain; empty until it is measured
+	Sums               string                 `protobuf:"bytes,34,opt,name=sums,proto3" json:"sums,omitempty"`                                                                                                             // for people: who adds the gradients of a running job
+	Best               *Evaluated             `protobuf:"bytes,35,opt,name=best,proto3" json:"best,omitempty"`                                                                                                             // the state in the best recorded checkpoint, if there is one
+	BestSha256         string                 `protobuf:"bytes,36,opt,name=best_sha256,json=bestSha256,proto3" json:"best_sha256,omitempty"`                                                                               // digest of that checkpoint
+	StoppedEarly       bool                   `protobuf:"varint,37,opt,name=stopped_early,json=stoppedEarly,proto3" json:"stopped_early,omitempty"`                                                                        // by the recipe's early_stop; steps and training_steps_total then end there
+	Timing             *Timing                `protobuf:"bytes,41,opt,name=timing,proto3" json:"timing,omitempty"`                                                                                                         // of a job that takes steps, once some are measured
+	Priority           int32                  `protobuf:"zigzag32,38,opt,name=priority,proto3" json:"priority,omitempty"`                                                                                                  // from -100 to 100; jobs with a higher one get workers first
+	Owner              string                 `protobuf:"bytes,39,opt,name=owner,proto3" json:"owner,omitempty"`                                                                                                           // who has submitted the job
+	Sweep              string                 `protobuf:"bytes,40,opt,name=sweep,proto3" json:"sweep,omitempty"`                                                                                                           // ID of the sweep whose trial it is, or empty
+	Tags               []string               `protobuf:"bytes,60,rep,name=tags,proto3" json:"tags,omitempty"`                                                                                                             // its tags, sorted
+	Notes              string                 `protobuf:"bytes,61,opt,name=notes,proto3" json:"notes,omitempty"`                                                                                                           // free text from its owner
+	Place              uint32                 `protobuf:"varint,100,opt,name=place,proto3" json:"place,omitempty"`                                                                                                         // among the jobs that wait for workers, from 1; 0 if it does not wait, or is far back
+	Cause              Cause                  `protobuf:"varint,101,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`                                                                                    // of a job that failed
 	// validation has the last evaluation of validation examples. A job that has them gets its test
 	// figures in its last step, for the state after its last epoch.
 	Validation        *Scores           `protobuf:"bytes,130,opt,name=validation,proto3" json:"validation,omitempty"`
-	HasValidationTop5 bool              `protobuf:"varint,131,opt,name=has_validation_top5,json=hasValidationTop5,proto3" json:"has_validation_top5,omitempty"` // false if there are at most 5 classes
-	TestMeasured      *Measured         `protobuf:"bytes,132,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
+	HasValidationTop5 bool              `protobuf:"varint,131,opt,name=has_validation_top5,json=hasValidationTop5,proto3" json:"has_validation_top5,omitempty"`                                                    // false if there are at most 5 classes
+	TestMeasured      *Measured         `protobuf:"bytes,132,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`                                                                      // further figures of the last evaluation of the test examples
 	ClassNames        map[uint32]string `protobuf:"bytes,133,rep,name=class_names,json=classNames,proto3" json:"class_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the classes that the last evaluation's Measured mentions
-	Copies            *Copies           `protobuf:"bytes,134,opt,name=copies,proto3" json:"copies,omitempty"`
-	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                           // unset for a job of an earlier release
-	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`            // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
-	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`  // as in SubmitRequest
-	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                   // while its next step waits for the features of frozen layers
-	DataWarnings      []string          `protobuf:"bytes,154,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`           // as in SubmitRequest
-	Unfamiliar        uint32            `protobuf:"varint,170,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`                                  // unlabelled examples that the job's teacher keeps out, once its pass has ended
-	CrossValidation   *CrossValidation  `protobuf:"bytes,180,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`  // of a finished job with folds
-	EvaluatingFolds   bool              `protobuf:"varint,181,opt,name=evaluating_folds,json=evaluatingFolds,proto3" json:"evaluating_folds,omitempty"` // its model and its folds are trained, and the result follows
-	FoldOf            string            `protobuf:"bytes,182,opt,name=fold_of,json=foldOf,proto3" json:"fold_of,omitempty"`                             // ID of the job whose fold it trains, or empty
-	MeasuresLinks     bool              `protobuf:"varint,190,opt,name=measures_links,json=measuresLinks,proto3" json:"measures_links,omitempty"`       // the leader has yet to measure some workers' links, which adds traffic and can hold up steps
-	WorkersMax        uint32            `protobuf:"varint,200,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`                // 0 means no limit; like priority and job_file, it follows Controls.UpdateJob
-	UpdateTurn        uint64            `protobuf:"varint,201,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`                // how often the job was updated
-	ResumedFailures   uint32            `protobuf:"varint,202,opt,name=resumed_failures,json=resumedFailures,proto3" json:"resumed_failures,omitempty"` // how often the job was resumed after a failure
+	Copies            *Copies           `protobuf:"bytes,134,opt,name=copies,proto3" json:"copies,omitempty"`                                                                                                      // as in SubmitRequest
+	Course            *Course           `protobuf:"bytes,150,opt,name=course,proto3" json:"course,omitempty"`                                                                                                      // unset for a job of an earlier release
+	SecondsLeft       float64           `protobuf:"fixed64,151,opt,name=seconds_left,json=secondsLeft,proto3" json:"seconds_left,omitempty"`                                                                       // estimated time to the last epoch's end; 0 if unknown, or if the job takes no steps
+	AspectRatios      []float32         `protobuf:"fixed32,152,rep,packed,name=aspect_ratios,json=aspectRatios,proto3" json:"aspect_ratios,omitempty"`                                                             // as in SubmitRequest
+	Extraction        *Extraction       `protobuf:"bytes,153,opt,name=extraction,proto3" json:"extraction,omitempty"`                                                                                              // while its next step waits for the features of frozen layers
+	DataWarnings      []string          `protobuf:"bytes,154,rep,name=data_warnings,json=dataWarnings,proto3" json:"data_warnings,omitempty"`                                                                      // as in SubmitRequest
+	Unfamiliar        uint32            `protobuf:"varint,170,opt,name=unfamiliar,proto3" json:"unfamiliar,omitempty"`                                                                                             // unlabelled examples that the job's teacher keeps out, once its pass has ended
+	CrossValidation   *CrossValidation  `protobuf:"bytes,180,opt,name=cross_validation,json=crossValidation,proto3" json:"cross_validation,omitempty"`                                                             // of a finished job with folds
+	EvaluatingFolds   bool              `protobuf:"varint,181,opt,name=evaluating_folds,json=evaluatingFolds,proto3" json:"evaluating_folds,omitempty"`                                                            // its model and its folds are trained, and the result follows
+	FoldOf            string            `protobuf:"bytes,182,opt,name=fold_of,json=foldOf,proto3" json:"fold_of,omitempty"`                                                                                        // ID of the job whose fold it trains, or empty
+	MeasuresLinks     bool              `protobuf:"varint,190,opt,name=measures_links,json=measuresLinks,proto3" json:"measures_links,omitempty"`                                                                  // the leader has yet to measure some workers' links, which adds traffic and can hold up steps
+	WorkersMax        uint32            `protobuf:"varint,200,opt,name=workers_max,json=workersMax,proto3" json:"workers_max,omitempty"`                                                                           // 0 means no limit; like priority and job_file, it follows Controls.UpdateJob
+	UpdateTurn        uint64            `protobuf:"varint,201,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`                                                                           // how often the job was updated
+	ResumedFailures   uint32            `protobuf:"varint,202,opt,name=resumed_failures,json=resumedFailures,proto3" json:"resumed_failures,omitempty"`                                                            // how often the job was resumed after a failure
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2066,9 +2104,10 @@ func (x *JobStatus) GetResumedFailures() uint32 {
 	return 0
 }
 
+// MissingShardsRequest describes a data set that the caller is about to upload.
 type MissingShardsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // as in SubmitRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2110,9 +2149,10 @@ func (x *MissingShardsRequest) GetManifest() []byte {
 	return nil
 }
 
+// MissingShardsResponse lists the shards to upload.
 type MissingShardsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sha256        [][]byte               `protobuf:"bytes,1,rep,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256        [][]byte               `protobuf:"bytes,1,rep,name=sha256,proto3" json:"sha256,omitempty"`  // their digests, 32 bytes each; in an imported set, a shard's file is named by the hex digits
 	Placed        bool                   `protobuf:"varint,2,opt,name=placed,proto3" json:"placed,omitempty"` // the set lies at a place; Places.PlaceSet ends that after an upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2162,10 +2202,11 @@ func (x *MissingShardsResponse) GetPlaced() bool {
 	return false
 }
 
+// PutShardRequest has one whole shard.
 type PutShardRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // the digest of data, 32 bytes
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`     // the content of the shard's file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3015,9 +3056,10 @@ func (*AckResponse) Descriptor() ([]byte, []int) {
 	return file_jobs_proto_rawDescGZIP(), []int{33}
 }
 
+// FetchManifestRequest names a data set.
 type FetchManifestRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // the SHA-256 of its manifest, 32 bytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3059,9 +3101,10 @@ func (x *FetchManifestRequest) GetDigest() []byte {
 	return nil
 }
 
+// FetchManifestResponse has a data set's manifest.
 type FetchManifestResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // JSON, as SubmitRequest takes it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3103,13 +3146,14 @@ func (x *FetchManifestResponse) GetManifest() []byte {
 	return nil
 }
 
+// FetchShardRequest names a shard, or a part of it.
 type FetchShardRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
-	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // the shard's digest, 32 bytes
 	// If length is not 0, the answer has only these bytes of the shard, unchecked.
 	// Coordinators that do not know the two fields send the whole shard.
 	Offset        uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Length        uint32 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	Length        uint32 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"` // the number of bytes from offset on; 0 means the whole shard
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3165,9 +3209,10 @@ func (x *FetchShardRequest) GetLength() uint32 {
 	return 0
 }
 
+// FetchShardResponse has a shard, or a part of it.
 type FetchShardResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"` // the bytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3266,11 +3311,13 @@ var File_jobs_proto protoreflect.FileDescriptor
 const file_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rworkers.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xa0\x02\n" +
+	"jobs.proto\x12\tconvoy.v1\x1a\tlog.proto\x1a\ftiming.proto\x1a\rworkers.proto\x1a\fscores.proto\x1a\vsweep.proto\"\xcd\x02\n" +
 	"\rSubmitRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x19\n" +
-	"\bjob_file\x18\x02 \x01(\fR\ajobFile\x12\x1a\n" +
+	"\bjob_file\x18\x02 \x01(\fR\ajobFile\x12\x10\n" +
+	"\x03set\x18\x06 \x03(\tR\x03set\x12\x19\n" +
+	"\bbase_job\x18\a \x01(\tR\abaseJob\x12\x1a\n" +
 	"\bmanifest\x18\x03 \x01(\fR\bmanifest\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12)\n" +
 	"\x06copies\x18\x05 \x01(\v2\x11.convoy.v1.CopiesR\x06copies\x12#\n" +

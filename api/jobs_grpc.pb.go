@@ -41,13 +41,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Jobs is the service for people and programs outside the cluster. Every
-// replica serves it. A replica that does not lead forwards calls to the leader.
+// Jobs submits jobs, follows them and downloads their models. It also manages the coordinators, which these
+// comments call replicas.
 type JobsClient interface {
-	// Submit submits a job. The job's ID follows from request_id, so a retry with
-	// the same request_id returns the same job and never starts a second one.
+	// Submit checks a job, puts it into the queue, and returns without waiting for it. A retry with the same
+	// request_id returns the same job and never starts a second one.
 	Submit(ctx context.Context, in *SubmitRequest, opts ...grpc.CallOption) (*SubmitResponse, error)
+	// List returns one page of the jobs that match a query.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
+	// Status returns a job's phase, progress and results.
 	Status(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (*JobStatus, error)
 	// Watch sends the job's status when it changes, at most about ten times a
 	// second. It ends after the first status in a final phase.
@@ -55,6 +57,7 @@ type JobsClient interface {
 	// Logs sends the job's events, oldest first. With follow, it continues until
 	// the job has ended.
 	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogLine], error)
+	// Cancel ends a job for good, after it has saved a checkpoint. Cancelling it again changes nothing.
 	Cancel(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (*JobStatus, error)
 	// Pause pauses a job after its current step. It returns immediately, with the
 	// phase PAUSING while the last steps are being committed. Pausing a paused
@@ -67,11 +70,12 @@ type JobsClient interface {
 	// the job has ended in another way, the error is FAILED_PRECONDITION. Resuming
 	// any other job changes nothing.
 	Resume(ctx context.Context, in *TurnRequest, opts ...grpc.CallOption) (*JobStatus, error)
-	// Model sends the newest checkpoint that the cluster has recorded, as the
-	// bytes of a safetensors file.
+	// Model sends the job's newest checkpoint, which is its model once it has finished. The pieces, in their order,
+	// are a safetensors file whose SHA-256 is JobStatus.checkpoint_sha256, or best_sha256 with JobRequest.best.
 	Model(ctx context.Context, in *JobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
-	// Rows sends the ledger's rows, oldest first.
+	// Rows sends the job's ledger, which has a row for each step, oldest first.
 	Rows(ctx context.Context, in *RowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LedgerRow], error)
+	// Cluster returns the state of the coordinators and workers.
 	Cluster(ctx context.Context, in *ClusterRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
@@ -82,7 +86,7 @@ type JobsClient interface {
 	RemoveReplica(ctx context.Context, in *RemoveReplicaRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
 	// TransferLeader transfers leadership to another voter.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*ClusterStatus, error)
-	// MissingShards returns the shards of a manifest that the cluster lacks.
+	// MissingShards returns the shards of a data set that the cluster lacks. Send each with PutShard before Submit.
 	MissingShards(ctx context.Context, in *MissingShardsRequest, opts ...grpc.CallOption) (*MissingShardsResponse, error)
 	// PutShard stores a shard on every reachable replica. The shard's SHA-256
 	// must be the given digest. PutShard returns after a majority has the shard
@@ -298,13 +302,15 @@ func (c *jobsClient) PutShard(ctx context.Context, in *PutShardRequest, opts ...
 // All implementations must embed UnimplementedJobsServer
 // for forward compatibility.
 //
-// Jobs is the service for people and programs outside the cluster. Every
-// replica serves it. A replica that does not lead forwards calls to the leader.
+// Jobs submits jobs, follows them and downloads their models. It also manages the coordinators, which these
+// comments call replicas.
 type JobsServer interface {
-	// Submit submits a job. The job's ID follows from request_id, so a retry with
-	// the same request_id returns the same job and never starts a second one.
+	// Submit checks a job, puts it into the queue, and returns without waiting for it. A retry with the same
+	// request_id returns the same job and never starts a second one.
 	Submit(context.Context, *SubmitRequest) (*SubmitResponse, error)
+	// List returns one page of the jobs that match a query.
 	List(context.Context, *ListRequest) (*ListResponse, error)
+	// Status returns a job's phase, progress and results.
 	Status(context.Context, *JobRequest) (*JobStatus, error)
 	// Watch sends the job's status when it changes, at most about ten times a
 	// second. It ends after the first status in a final phase.
@@ -312,6 +318,7 @@ type JobsServer interface {
 	// Logs sends the job's events, oldest first. With follow, it continues until
 	// the job has ended.
 	Logs(*LogsRequest, grpc.ServerStreamingServer[LogLine]) error
+	// Cancel ends a job for good, after it has saved a checkpoint. Cancelling it again changes nothing.
 	Cancel(context.Context, *JobRequest) (*JobStatus, error)
 	// Pause pauses a job after its current step. It returns immediately, with the
 	// phase PAUSING while the last steps are being committed. Pausing a paused
@@ -324,11 +331,12 @@ type JobsServer interface {
 	// the job has ended in another way, the error is FAILED_PRECONDITION. Resuming
 	// any other job changes nothing.
 	Resume(context.Context, *TurnRequest) (*JobStatus, error)
-	// Model sends the newest checkpoint that the cluster has recorded, as the
-	// bytes of a safetensors file.
+	// Model sends the job's newest checkpoint, which is its model once it has finished. The pieces, in their order,
+	// are a safetensors file whose SHA-256 is JobStatus.checkpoint_sha256, or best_sha256 with JobRequest.best.
 	Model(*JobRequest, grpc.ServerStreamingServer[Piece]) error
-	// Rows sends the ledger's rows, oldest first.
+	// Rows sends the job's ledger, which has a row for each step, oldest first.
 	Rows(*RowsRequest, grpc.ServerStreamingServer[LedgerRow]) error
+	// Cluster returns the state of the coordinators and workers.
 	Cluster(context.Context, *ClusterRequest) (*ClusterStatus, error)
 	// AddReplica adds a replica as a member without a vote. The leader gives it a
 	// vote after it has received everything that a voter must hold. Adding a
@@ -339,7 +347,7 @@ type JobsServer interface {
 	RemoveReplica(context.Context, *RemoveReplicaRequest) (*ClusterStatus, error)
 	// TransferLeader transfers leadership to another voter.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*ClusterStatus, error)
-	// MissingShards returns the shards of a manifest that the cluster lacks.
+	// MissingShards returns the shards of a data set that the cluster lacks. Send each with PutShard before Submit.
 	MissingShards(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error)
 	// PutShard stores a shard on every reachable replica. The shard's SHA-256
 	// must be the given digest. PutShard returns after a majority has the shard
@@ -778,18 +786,20 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Experiments has sweeps, tags and notes. A released service gets no more calls,
-// because other programs may implement its Go interfaces.
+// Experiments has sweeps, tags and notes.
 type ExperimentsClient interface {
 	// Label changes a job's tags and notes. Repeating it changes nothing.
 	Label(ctx context.Context, in *JobLabel, opts ...grpc.CallOption) (*JobStatus, error)
 	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
 	// request_id returns the same sweep.
 	SubmitSweep(ctx context.Context, in *SubmitSweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
+	// Sweep returns a sweep's trials and its winner.
 	Sweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
 	// WatchSweep sends a sweep's record when it changes, until it has ended.
 	WatchSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SweepRecord], error)
+	// ListSweeps returns one page of the sweeps, the newest first.
 	ListSweeps(ctx context.Context, in *ListSweepsRequest, opts ...grpc.CallOption) (*ListSweepsResponse, error)
+	// CancelSweep cancels the trials that have not ended.
 	CancelSweep(ctx context.Context, in *SweepRequest, opts ...grpc.CallOption) (*SweepRecord, error)
 }
 
@@ -874,18 +884,20 @@ func (c *experimentsClient) CancelSweep(ctx context.Context, in *SweepRequest, o
 // All implementations must embed UnimplementedExperimentsServer
 // for forward compatibility.
 //
-// Experiments has sweeps, tags and notes. A released service gets no more calls,
-// because other programs may implement its Go interfaces.
+// Experiments has sweeps, tags and notes.
 type ExperimentsServer interface {
 	// Label changes a job's tags and notes. Repeating it changes nothing.
 	Label(context.Context, *JobLabel) (*JobStatus, error)
 	// SubmitSweep submits all trials of a sweep, or none. A retry with the same
 	// request_id returns the same sweep.
 	SubmitSweep(context.Context, *SubmitSweepRequest) (*SweepRecord, error)
+	// Sweep returns a sweep's trials and its winner.
 	Sweep(context.Context, *SweepRequest) (*SweepRecord, error)
 	// WatchSweep sends a sweep's record when it changes, until it has ended.
 	WatchSweep(*SweepRequest, grpc.ServerStreamingServer[SweepRecord]) error
+	// ListSweeps returns one page of the sweeps, the newest first.
 	ListSweeps(context.Context, *ListSweepsRequest) (*ListSweepsResponse, error)
+	// CancelSweep cancels the trials that have not ended.
 	CancelSweep(context.Context, *SweepRequest) (*SweepRecord, error)
 	mustEmbedUnimplementedExperimentsServer()
 }
@@ -1463,12 +1475,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Shards is the service from which workers and other replicas fetch data sets.
+// Shards sends the data sets that the cluster stores. A data set consists of files called shards, and a manifest
+// that lists their digests.
 type ShardsClient interface {
+	// FetchManifest returns a data set's manifest.
 	FetchManifest(ctx context.Context, in *FetchManifestRequest, opts ...grpc.CallOption) (*FetchManifestResponse, error)
+	// FetchShard returns a shard, or a part of it.
 	FetchShard(ctx context.Context, in *FetchShardRequest, opts ...grpc.CallOption) (*FetchShardResponse, error)
-	// StoreManifest and StoreShard store content on this replica's disk.
+	// StoreManifest stores a manifest on this replica's disk.
 	StoreManifest(ctx context.Context, in *StoreManifestRequest, opts ...grpc.CallOption) (*PutShardResponse, error)
+	// StoreShard stores a shard on this replica's disk.
 	StoreShard(ctx context.Context, in *PutShardRequest, opts ...grpc.CallOption) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(ctx context.Context, in *MissingShardsRequest, opts ...grpc.CallOption) (*MissingShardsResponse, error)
@@ -1536,12 +1552,16 @@ func (c *shardsClient) Lacking(ctx context.Context, in *MissingShardsRequest, op
 // All implementations must embed UnimplementedShardsServer
 // for forward compatibility.
 //
-// Shards is the service from which workers and other replicas fetch data sets.
+// Shards sends the data sets that the cluster stores. A data set consists of files called shards, and a manifest
+// that lists their digests.
 type ShardsServer interface {
+	// FetchManifest returns a data set's manifest.
 	FetchManifest(context.Context, *FetchManifestRequest) (*FetchManifestResponse, error)
+	// FetchShard returns a shard, or a part of it.
 	FetchShard(context.Context, *FetchShardRequest) (*FetchShardResponse, error)
-	// StoreManifest and StoreShard store content on this replica's disk.
+	// StoreManifest stores a manifest on this replica's disk.
 	StoreManifest(context.Context, *StoreManifestRequest) (*PutShardResponse, error)
+	// StoreShard stores a shard on this replica's disk.
 	StoreShard(context.Context, *PutShardRequest) (*PutShardResponse, error)
 	// Lacking returns the shards of a manifest that this replica lacks.
 	Lacking(context.Context, *MissingShardsRequest) (*MissingShardsResponse, error)

@@ -21,9 +21,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// RefreshRequest asks for news about the caller's key.
 type RefreshRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Renew         bool                   `protobuf:"varint,1,opt,name=renew,proto3" json:"renew,omitempty"`
+	Renew         bool                   `protobuf:"varint,1,opt,name=renew,proto3" json:"renew,omitempty"` // also ask for a new certificate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -65,6 +66,7 @@ func (x *RefreshRequest) GetRenew() bool {
 	return false
 }
 
+// RefreshResponse has news about the caller's key.
 type RefreshResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revocations   [][]byte               `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"` // see KeysRevoke

@@ -29,9 +29,9 @@ const (
 //
 // Keys keeps the keys of a cluster with TLS up to date.
 type KeysClient interface {
-	// Refresh returns what the caller's key needs. Any coordinator answers.
+	// Refresh returns the lists of revoked keys, and can renew the caller's certificate. Any coordinator answers.
 	Refresh(ctx context.Context, in *RefreshRequest, opts ...grpc.CallOption) (*RefreshResponse, error)
-	// Revoke writes a list of revoked keys to the log.
+	// Revoke makes the cluster refuse the keys on a revocation list.
 	Revoke(ctx context.Context, in *KeysRevoke, opts ...grpc.CallOption) (*RevokeResponse, error)
 }
 
@@ -69,9 +69,9 @@ func (c *keysClient) Revoke(ctx context.Context, in *KeysRevoke, opts ...grpc.Ca
 //
 // Keys keeps the keys of a cluster with TLS up to date.
 type KeysServer interface {
-	// Refresh returns what the caller's key needs. Any coordinator answers.
+	// Refresh returns the lists of revoked keys, and can renew the caller's certificate. Any coordinator answers.
 	Refresh(context.Context, *RefreshRequest) (*RefreshResponse, error)
-	// Revoke writes a list of revoked keys to the log.
+	// Revoke makes the cluster refuse the keys on a revocation list.
 	Revoke(context.Context, *KeysRevoke) (*RevokeResponse, error)
 	mustEmbedUnimplementedKeysServer()
 }

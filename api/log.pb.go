@@ -25,9 +25,9 @@ const (
 type Cause int32
 
 const (
-	Cause_CAUSE_UNSPECIFIED Cause = 0
+	Cause_CAUSE_UNSPECIFIED Cause = 0 // the job has not failed, or has failed for another cause
 	Cause_CAUSE_DIVERGED    Cause = 1 // the gradient or the loss was not finite
-	Cause_CAUSE_DISK_FULL   Cause = 2
+	Cause_CAUSE_DISK_FULL   Cause = 2 // a disk was full
 )
 
 // Enum value maps for Cause.
@@ -71,18 +71,19 @@ func (Cause) EnumDescriptor() ([]byte, []int) {
 	return file_log_proto_rawDescGZIP(), []int{0}
 }
 
+// Phase says where a job is in its life. Finished, failed, cancelled and suspect jobs have ended.
 type Phase int32
 
 const (
-	Phase_PHASE_UNSPECIFIED Phase = 0
-	Phase_PHASE_QUEUED      Phase = 1
-	Phase_PHASE_RUNNING     Phase = 2
-	Phase_PHASE_FINISHED    Phase = 3
-	Phase_PHASE_FAILED      Phase = 4
-	Phase_PHASE_CANCELLED   Phase = 5
-	Phase_PHASE_SUSPECT     Phase = 6
+	Phase_PHASE_UNSPECIFIED Phase = 0 // never sent
+	Phase_PHASE_QUEUED      Phase = 1 // it waits for its turn
+	Phase_PHASE_RUNNING     Phase = 2 // it trains, or waits for workers
+	Phase_PHASE_FINISHED    Phase = 3 // it has trained its model
+	Phase_PHASE_FAILED      Phase = 4 // JobStatus.reason says why
+	Phase_PHASE_CANCELLED   Phase = 5 // a user has ended it
+	Phase_PHASE_SUSPECT     Phase = 6 // it was ended because its machines have computed different results
 	Phase_PHASE_PAUSING     Phase = 7 // the job publishes no new steps and commits the published ones
-	Phase_PHASE_PAUSED      Phase = 8
+	Phase_PHASE_PAUSED      Phase = 8 // it waits for Jobs.Resume
 )
 
 // Enum value maps for Phase.
@@ -1683,9 +1684,9 @@ func (x *JobDelete) GetPolicy() *Retention {
 // Retention sets the limits beyond which the leader deletes. 0 means no limit.
 type Retention struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	MaxAgeSeconds int64                  `protobuf:"varint,1,opt,name=max_age_seconds,json=maxAgeSeconds,proto3" json:"max_age_seconds,omitempty"`
-	MaxJobs       int64                  `protobuf:"varint,2,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"`    // that retention may delete
-	MaxBytes      int64                  `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // of all jobs and data sets
+	MaxAgeSeconds int64                  `protobuf:"varint,1,opt,name=max_age_seconds,json=maxAgeSeconds,proto3" json:"max_age_seconds,omitempty"` // how long a job is kept after its end
+	MaxJobs       int64                  `protobuf:"varint,2,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"`                     // that retention may delete
+	MaxBytes      int64                  `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`                  // of all jobs and data sets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2226,9 +2227,9 @@ func (x *CommittedRow) GetTookUs() uint64 {
 // worker.
 type Share struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Worker        uint32                 `protobuf:"varint,1,opt,name=worker,proto3" json:"worker,omitempty"` // index into StepCommit.workers
-	Low           uint32                 `protobuf:"varint,2,opt,name=low,proto3" json:"low,omitempty"`
-	High          uint32                 `protobuf:"varint,3,opt,name=high,proto3" json:"high,omitempty"`
+	Worker        uint32                 `protobuf:"varint,1,opt,name=worker,proto3" json:"worker,omitempty"` // index into the workers of the same row or commit
+	Low           uint32                 `protobuf:"varint,2,opt,name=low,proto3" json:"low,omitempty"`       // the first micro-batch
+	High          uint32                 `protobuf:"varint,3,opt,name=high,proto3" json:"high,omitempty"`     // the one after the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2287,8 +2288,8 @@ func (x *Share) GetHigh() uint32 {
 // Block is the micro-batches [low, high).
 type Block struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Low           uint32                 `protobuf:"varint,1,opt,name=low,proto3" json:"low,omitempty"`
-	High          uint32                 `protobuf:"varint,2,opt,name=high,proto3" json:"high,omitempty"`
+	Low           uint32                 `protobuf:"varint,1,opt,name=low,proto3" json:"low,omitempty"`   // the first micro-batch
+	High          uint32                 `protobuf:"varint,2,opt,name=high,proto3" json:"high,omitempty"` // the one after the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2578,9 +2579,9 @@ func (x *JobFailed) GetCause() Cause {
 // steps, commits the published ones and saves its state, like a pausing one.
 type Ending struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Phase         Phase                  `protobuf:"varint,1,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cause         Cause                  `protobuf:"varint,3,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"`
+	Phase         Phase                  `protobuf:"varint,1,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"` // the phase in which the job ends
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                     // why it ends, for people
+	Cause         Cause                  `protobuf:"varint,3,opt,name=cause,proto3,enum=convoy.v1.Cause" json:"cause,omitempty"` // why it fails, for programs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2684,10 +2685,10 @@ func (x *JobEnd) GetJob() string {
 // Drain says that an operator has taken a machine out of service.
 type Drain struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
-	Machine   string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"` // as in WorkerStatus
-	Reason    string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`   // the operator's words; may be empty
-	By        string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`           // as in Entry
-	UnixNanos int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	Machine   string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`                       // as in WorkerStatus
+	Reason    string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                         // the operator's words; may be empty
+	By        string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`                                 // the role and the name of the caller who has drained it
+	UnixNanos int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // when the machine was drained
 	// The drain applies only to the machine with exactly this name. Release 8 cut and changed host names,
 	// so its drains also apply to each machine that has their name as its former one.
 	Exact         bool `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
@@ -2765,9 +2766,9 @@ func (x *Drain) GetExact() bool {
 // repeated entry does not undo later decisions.
 type DrainChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Turns         map[string]uint64      `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by the machine's name; see Control.drain_turns
-	Drained       bool                   `protobuf:"varint,2,opt,name=drained,proto3" json:"drained,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // if not empty, it also replaces the reason of an existing drain
+	Turns         map[string]uint64      `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // each machine's name, with its MachineStatus.turn
+	Drained       bool                   `protobuf:"varint,2,opt,name=drained,proto3" json:"drained,omitempty"`                                                                       // true drains the machines, and false returns them to service
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`                                                                          // if not empty, it also replaces the reason of an existing drain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2828,9 +2829,9 @@ func (x *DrainChange) GetReason() string {
 // failed. Unset settings stay as they are.
 type JobUpdate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	UpdateTurn    uint64                 `protobuf:"varint,2,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`
-	Priority      *int32                 `protobuf:"zigzag32,3,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`                                        // the job's ID
+	UpdateTurn    uint64                 `protobuf:"varint,2,opt,name=update_turn,json=updateTurn,proto3" json:"update_turn,omitempty"`       // as in the job's status
+	Priority      *int32                 `protobuf:"zigzag32,3,opt,name=priority,proto3,oneof" json:"priority,omitempty"`                     // from -100 to 100
 	WorkersMax    *uint32                `protobuf:"varint,4,opt,name=workers_max,json=workersMax,proto3,oneof" json:"workers_max,omitempty"` // 0 means no limit; it also lowers a larger workers_min
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3052,9 +3053,9 @@ func (x *Thresholds) GetValues() []float32 {
 // the job would have too many tags.
 type JobLabel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
-	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`           // the job's ID
+	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`           // tags to add
+	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`     // tags to remove
 	Notes         *string                `protobuf:"bytes,4,opt,name=notes,proto3,oneof" json:"notes,omitempty"` // replaces the notes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3417,7 +3418,7 @@ func (x *ClusterBegin) GetVersion() uint32 {
 // KeysRevoke adds an X.509 revocation list of the cluster's authority, as DER.
 type KeysRevoke struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	List          []byte                 `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
+	List          []byte                 `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"` // the revocation list
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3865,9 +3866,9 @@ func (x *TokenState) GetPin() []byte {
 // TokensEnable gives the cluster its authority, and the keys that this has issued offline.
 type TokensEnable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	Keys          []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	Pin           []byte                 `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"`
+	Issuer        []byte                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // the certificate authority, with its private key
+	Keys          []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`     // the keys that it has issued offline
+	Pin           []byte                 `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"`       // identifies the authority's certificate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3926,12 +3927,12 @@ func (x *TokensEnable) GetPin() []byte {
 // TokenRecord is a token without its secret. As an entry, it adds the token or revokes it.
 type TokenRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
-	ExpiresUnix   int64                  `protobuf:"varint,3,opt,name=expires_unix,json=expiresUnix,proto3" json:"expires_unix,omitempty"`
-	Uses          uint32                 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"` // the limit; 0 means none
-	Revoked       bool                   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"` // the only person whom it admits; needs version 6 of the log
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                       // the part of the token that is not secret
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`                                   // user, admin, worker or coordinator
+	ExpiresUnix   int64                  `protobuf:"varint,3,opt,name=expires_unix,json=expiresUnix,proto3" json:"expires_unix,omitempty"` // when it expires, in seconds
+	Uses          uint32                 `protobuf:"varint,4,opt,name=uses,proto3" json:"uses,omitempty"`                                  // the limit; 0 means none
+	Revoked       bool                   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`                            // it admits no one any more
+	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`                                   // the only person whom it admits; needs version 6 of the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4081,9 +4082,9 @@ func (x *TokenUse) GetUnlessOwner() bool {
 // KeyRecord is a key that the cluster's authority has issued.
 type KeyRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
-	Serial        []byte                 `protobuf:"bytes,3,opt,name=serial,proto3" json:"serial,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`      // the holder's name
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`      // user, admin, worker or coordinator
+	Serial        []byte                 `protobuf:"bytes,3,opt,name=serial,proto3" json:"serial,omitempty"`  // the serial number of its certificate
 	Token         string                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`    // ID of the token that admitted it; empty if it was made offline
 	Former        bool                   `protobuf:"varint,5,opt,name=former,proto3" json:"former,omitempty"` // its holder was a coordinator before a restore
 	unknownFields protoimpl.UnknownFields
@@ -4675,12 +4676,12 @@ func (x *Standing) GetStopStep() uint64 {
 // Evaluated is the state after an evaluation.
 type Evaluated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	Step          uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`                                      // the number of steps that led to this state
 	Epoch         uint32                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                                    // from 1
 	TestLoss      float64                `protobuf:"fixed64,3,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`             // 0 if the job has validation examples
 	TestAccuracy  float64                `protobuf:"fixed64,4,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1; likewise
 	Validation    *Scores                `protobuf:"bytes,5,opt,name=validation,proto3" json:"validation,omitempty"`                           // if it has them
-	TestMeasured  *Measured              `protobuf:"bytes,6,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
+	TestMeasured  *Measured              `protobuf:"bytes,6,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`   // further figures of the test examples
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5052,27 +5053,27 @@ func (x *Ack) GetBest() *CheckpointRecord {
 // LedgerRow is one step in the ledger.
 type LedgerRow struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Step           uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
-	Evaluation     bool                   `protobuf:"varint,2,opt,name=evaluation,proto3" json:"evaluation,omitempty"`
-	Epoch          uint32                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"` // from 1
-	Chain          []byte                 `protobuf:"bytes,4,opt,name=chain,proto3" json:"chain,omitempty"`  // c(step+1)
-	GradientDigest []byte                 `protobuf:"bytes,5,opt,name=gradient_digest,json=gradientDigest,proto3" json:"gradient_digest,omitempty"`
-	LossSum        float64                `protobuf:"fixed64,6,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`
-	Correct        uint32                 `protobuf:"varint,7,opt,name=correct,proto3" json:"correct,omitempty"`
-	Examples       uint32                 `protobuf:"varint,8,opt,name=examples,proto3" json:"examples,omitempty"`
-	StateDigest    []byte                 `protobuf:"bytes,9,opt,name=state_digest,json=stateDigest,proto3" json:"state_digest,omitempty"` // digest of the state before the step, if due
-	Workers        []string               `protobuf:"bytes,10,rep,name=workers,proto3" json:"workers,omitempty"`
-	Shares         []*Share               `protobuf:"bytes,11,rep,name=shares,proto3" json:"shares,omitempty"`
-	UnixNanos      int64                  `protobuf:"varint,12,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`      // when the commit was proposed
-	RecordChain    []byte                 `protobuf:"bytes,13,opt,name=record_chain,json=recordChain,proto3" json:"record_chain,omitempty"` // record chain after the entry that committed the step
-	Top5           uint32                 `protobuf:"varint,14,opt,name=top5,proto3" json:"top5,omitempty"`
-	Audited        uint32                 `protobuf:"varint,15,opt,name=audited,proto3" json:"audited,omitempty"`                            // blocks that a second worker computed too, with the same result
-	PublishedUs    uint32                 `protobuf:"varint,16,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // microseconds from the gradient's publication to unix_nanos; 0 if unknown
-	Validation     bool                   `protobuf:"varint,17,opt,name=validation,proto3" json:"validation,omitempty"`                      // an evaluation of the validation examples, not of the test examples
-	Final          bool                   `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`                                // the one evaluation of the test examples that follows validated epochs
-	Measured       *Measured              `protobuf:"bytes,19,opt,name=measured,proto3" json:"measured,omitempty"`                           // of an evaluation
-	TookUs         uint64                 `protobuf:"varint,20,opt,name=took_us,json=tookUs,proto3" json:"took_us,omitempty"`                // microseconds of work on the step, without pauses and waits for workers; 0 if unknown
-	Blank          bool                   `protobuf:"varint,21,opt,name=blank,proto3" json:"blank,omitempty"`                                // an evaluation of a job without test examples: it only ends the epoch
+	Step           uint64                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`                                          // the step's number, from 0
+	Evaluation     bool                   `protobuf:"varint,2,opt,name=evaluation,proto3" json:"evaluation,omitempty"`                              // the step evaluates the model instead of training it
+	Epoch          uint32                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                        // from 1
+	Chain          []byte                 `protobuf:"bytes,4,opt,name=chain,proto3" json:"chain,omitempty"`                                         // a running hash of all gradients up to this step's
+	GradientDigest []byte                 `protobuf:"bytes,5,opt,name=gradient_digest,json=gradientDigest,proto3" json:"gradient_digest,omitempty"` // the digest of the step's gradient
+	LossSum        float64                `protobuf:"fixed64,6,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`                    // the sum of the examples' losses
+	Correct        uint32                 `protobuf:"varint,7,opt,name=correct,proto3" json:"correct,omitempty"`                                    // how many examples were classified correctly
+	Examples       uint32                 `protobuf:"varint,8,opt,name=examples,proto3" json:"examples,omitempty"`                                  // the number of the step's examples
+	StateDigest    []byte                 `protobuf:"bytes,9,opt,name=state_digest,json=stateDigest,proto3" json:"state_digest,omitempty"`          // digest of the state before the step, if due
+	Workers        []string               `protobuf:"bytes,10,rep,name=workers,proto3" json:"workers,omitempty"`                                    // the IDs of the workers that computed it
+	Shares         []*Share               `protobuf:"bytes,11,rep,name=shares,proto3" json:"shares,omitempty"`                                      // what each of those workers computed
+	UnixNanos      int64                  `protobuf:"varint,12,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`              // when the commit was proposed
+	RecordChain    []byte                 `protobuf:"bytes,13,opt,name=record_chain,json=recordChain,proto3" json:"record_chain,omitempty"`         // record chain after the entry that committed the step
+	Top5           uint32                 `protobuf:"varint,14,opt,name=top5,proto3" json:"top5,omitempty"`                                         // how many examples had their class among the five best
+	Audited        uint32                 `protobuf:"varint,15,opt,name=audited,proto3" json:"audited,omitempty"`                                   // blocks that a second worker computed too, with the same result
+	PublishedUs    uint32                 `protobuf:"varint,16,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"`        // microseconds from the gradient's publication to unix_nanos; 0 if unknown
+	Validation     bool                   `protobuf:"varint,17,opt,name=validation,proto3" json:"validation,omitempty"`                             // an evaluation of the validation examples, not of the test examples
+	Final          bool                   `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`                                       // the one evaluation of the test examples that follows validated epochs
+	Measured       *Measured              `protobuf:"bytes,19,opt,name=measured,proto3" json:"measured,omitempty"`                                  // of an evaluation
+	TookUs         uint64                 `protobuf:"varint,20,opt,name=took_us,json=tookUs,proto3" json:"took_us,omitempty"`                       // microseconds of work on the step, without pauses and waits for workers; 0 if unknown
+	Blank          bool                   `protobuf:"varint,21,opt,name=blank,proto3" json:"blank,omitempty"`                                       // an evaluation of a job without test examples: it only ends the epoch
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }

@@ -150,9 +150,9 @@ func (*MachineRequest) Descriptor() ([]byte, []int) {
 type MachineResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // its clock
-	Disk          *DiskSpace             `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
-	Nats          []string               `protobuf:"bytes,3,rep,name=nats,proto3" json:"nats,omitempty"`   // its embedded NATS server, or the servers that it dials
-	Route         string                 `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"` // of its embedded server, for the other ones; may be empty
+	Disk          *DiskSpace             `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`                             // the disk of its data folder
+	Nats          []string               `protobuf:"bytes,3,rep,name=nats,proto3" json:"nats,omitempty"`                             // its embedded NATS server, or the servers that it dials
+	Route         string                 `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"`                           // of its embedded server, for the other ones; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

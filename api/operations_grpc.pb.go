@@ -31,7 +31,7 @@ const (
 type OperationsClient interface {
 	// Backup sends all that the cluster stores, as the bytes of a tar file.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Piece], error)
-	// Machine is answered by the coordinator that is asked.
+	// Machine describes the machine of the coordinator that is called, for `coordinator doctor`.
 	Machine(ctx context.Context, in *MachineRequest, opts ...grpc.CallOption) (*MachineResponse, error)
 }
 
@@ -80,7 +80,7 @@ func (c *operationsClient) Machine(ctx context.Context, in *MachineRequest, opts
 type OperationsServer interface {
 	// Backup sends all that the cluster stores, as the bytes of a tar file.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[Piece]) error
-	// Machine is answered by the coordinator that is asked.
+	// Machine describes the machine of the coordinator that is called, for `coordinator doctor`.
 	Machine(context.Context, *MachineRequest) (*MachineResponse, error)
 	mustEmbedUnimplementedOperationsServer()
 }

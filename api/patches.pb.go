@@ -21,6 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// KnownImagesRequest describes a data set that the caller is about to upload.
 type KnownImagesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`                              // of the set to upload, canonical
@@ -76,9 +77,9 @@ func (x *KnownImagesRequest) GetMissingBytes() int64 {
 // ShardImages lists the stored images of a shard, which follow each other.
 type ShardImages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // of the first
-	Sizes         []uint32               `protobuf:"varint,3,rep,packed,name=sizes,proto3" json:"sizes,omitempty"`
+	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`          // the shard's digest
+	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`         // of the first
+	Sizes         []uint32               `protobuf:"varint,3,rep,packed,name=sizes,proto3" json:"sizes,omitempty"`    // of each image, in bytes
 	Hashes        []uint64               `protobuf:"fixed64,4,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the first 8 bytes of each one's SHA-256, little-endian
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -148,7 +149,7 @@ type Patch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // of the result
 	Bases         [][]byte               `protobuf:"bytes,2,rep,name=bases,proto3" json:"bases,omitempty"`   // digests of shards
-	Pieces        []*PatchPiece          `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	Pieces        []*PatchPiece          `protobuf:"bytes,3,rep,name=pieces,proto3" json:"pieces,omitempty"` // the parts of the result, in their order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,9 +208,9 @@ func (x *Patch) GetPieces() []*PatchPiece {
 // PatchPiece is data, followed by length bytes of a base from offset on.
 type PatchPiece struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	Base          uint32                 `protobuf:"varint,2,opt,name=base,proto3" json:"base,omitempty"` // index into Patch.bases
-	Offset        uint32                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`      // the new bytes
+	Base          uint32                 `protobuf:"varint,2,opt,name=base,proto3" json:"base,omitempty"`     // index into Patch.bases
+	Offset        uint32                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"` // of the first byte that is copied from the base
 	Length        uint32                 `protobuf:"varint,4,opt,name=length,proto3" json:"length,omitempty"` // may be 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -21,6 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// PlaceSetRequest says where a data set lies.
 type PlaceSetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Manifest      []byte                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // canonical
@@ -73,6 +74,7 @@ func (x *PlaceSetRequest) GetPlace() string {
 	return ""
 }
 
+// PlaceSetResponse says whether the cluster reads the data set there.
 type PlaceSetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Declined      string                 `protobuf:"bytes,1,opt,name=declined,proto3" json:"declined,omitempty"`                  // why the caller must upload the set; empty if it need not

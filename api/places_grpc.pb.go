@@ -34,6 +34,7 @@ type PlacesClient interface {
 	// needs no upload. It changes nothing if the coordinators store the set. The error is
 	// FAILED_PRECONDITION if the place is allowed, but the leader cannot read the set there.
 	PlaceSet(ctx context.Context, in *PlaceSetRequest, opts ...grpc.CallOption) (*PlaceSetResponse, error)
+	// FindSet tells a worker where a data set lies.
 	FindSet(ctx context.Context, in *FindSetRequest, opts ...grpc.CallOption) (*FindSetResponse, error)
 }
 
@@ -76,6 +77,7 @@ type PlacesServer interface {
 	// needs no upload. It changes nothing if the coordinators store the set. The error is
 	// FAILED_PRECONDITION if the place is allowed, but the leader cannot read the set there.
 	PlaceSet(context.Context, *PlaceSetRequest) (*PlaceSetResponse, error)
+	// FindSet tells a worker where a data set lies.
 	FindSet(context.Context, *FindSetRequest) (*FindSetResponse, error)
 	mustEmbedUnimplementedPlacesServer()
 }

@@ -27,7 +27,7 @@ type Scores struct {
 	Loss          float64                `protobuf:"fixed64,1,opt,name=loss,proto3" json:"loss,omitempty"`         // mean over the examples
 	Accuracy      float64                `protobuf:"fixed64,2,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // 0 to 1; 0 for regression
 	Top5          float64                `protobuf:"fixed64,3,opt,name=top5,proto3" json:"top5,omitempty"`         // 0 to 1
-	Measured      *Measured              `protobuf:"bytes,4,opt,name=measured,proto3" json:"measured,omitempty"`
+	Measured      *Measured              `protobuf:"bytes,4,opt,name=measured,proto3" json:"measured,omitempty"`   // further figures
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -94,9 +94,9 @@ func (x *Scores) GetMeasured() *Measured {
 // earlier release took part in the evaluation.
 type Measured struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
-	Metrics           []*Metric              `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	Commonest         uint32                 `protobuf:"varint,2,opt,name=commonest,proto3" json:"commonest,omitempty"` // the class with the most examples
-	CommonestExamples uint32                 `protobuf:"varint,3,opt,name=commonest_examples,json=commonestExamples,proto3" json:"commonest_examples,omitempty"`
+	Metrics           []*Metric              `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`                                                // such as the balanced accuracy
+	Commonest         uint32                 `protobuf:"varint,2,opt,name=commonest,proto3" json:"commonest,omitempty"`                                           // the class with the most examples
+	CommonestExamples uint32                 `protobuf:"varint,3,opt,name=commonest_examples,json=commonestExamples,proto3" json:"commonest_examples,omitempty"`  // the number of that class's examples
 	Unpredicted       uint32                 `protobuf:"varint,4,opt,name=unpredicted,proto3" json:"unpredicted,omitempty"`                                       // number of classes that have examples but are never predicted
 	SomeUnpredicted   []uint32               `protobuf:"varint,5,rep,packed,name=some_unpredicted,json=someUnpredicted,proto3" json:"some_unpredicted,omitempty"` // the first five of them
 	// With several labels for an example, a class is predicted if its score is greater than its
@@ -240,8 +240,8 @@ func (x *Measured) GetCorrectByClass() []uint32 {
 // TargetErrors are the figures of one numeric target, in its units.
 type TargetErrors struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mae           float64                `protobuf:"fixed64,1,opt,name=mae,proto3" json:"mae,omitempty"`
-	Rmse          float64                `protobuf:"fixed64,2,opt,name=rmse,proto3" json:"rmse,omitempty"`
+	Mae           float64                `protobuf:"fixed64,1,opt,name=mae,proto3" json:"mae,omitempty"`                                       // the mean absolute error
+	Rmse          float64                `protobuf:"fixed64,2,opt,name=rmse,proto3" json:"rmse,omitempty"`                                     // the root mean squared error
 	ConstantMae   float64                `protobuf:"fixed64,3,opt,name=constant_mae,json=constantMae,proto3" json:"constant_mae,omitempty"`    // of always answering the median of the true values
 	ConstantRmse  float64                `protobuf:"fixed64,4,opt,name=constant_rmse,json=constantRmse,proto3" json:"constant_rmse,omitempty"` // of always answering their mean
 	unknownFields protoimpl.UnknownFields
@@ -309,18 +309,18 @@ func (x *TargetErrors) GetConstantRmse() float64 {
 // CrossValidation is the pooled result of a job's folds.
 type CrossValidation struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
-	Folds       uint32                 `protobuf:"varint,1,opt,name=folds,proto3" json:"folds,omitempty"`
-	Examples    uint32                 `protobuf:"varint,2,opt,name=examples,proto3" json:"examples,omitempty"`
-	Accuracy    float64                `protobuf:"fixed64,3,opt,name=accuracy,proto3" json:"accuracy,omitempty"` // of all held-out predictions, 0 to 1
-	Low         float64                `protobuf:"fixed64,4,opt,name=low,proto3" json:"low,omitempty"`           // low and high bound its 95 % confidence interval; for regression that of mae, or of r2 with several targets
-	High        float64                `protobuf:"fixed64,5,opt,name=high,proto3" json:"high,omitempty"`
-	Metrics     []*Metric              `protobuf:"bytes,6,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	MultiLabel  bool                   `protobuf:"varint,7,opt,name=multi_label,json=multiLabel,proto3" json:"multi_label,omitempty"`
-	Suspects    uint32                 `protobuf:"varint,8,opt,name=suspects,proto3" json:"suspects,omitempty"`
-	Temperature float32                `protobuf:"fixed32,9,opt,name=temperature,proto3" json:"temperature,omitempty"` // 0 if the examples are too few for a calibration
+	Folds       uint32                 `protobuf:"varint,1,opt,name=folds,proto3" json:"folds,omitempty"`                             // the number of folds
+	Examples    uint32                 `protobuf:"varint,2,opt,name=examples,proto3" json:"examples,omitempty"`                       // the number of held-out predictions
+	Accuracy    float64                `protobuf:"fixed64,3,opt,name=accuracy,proto3" json:"accuracy,omitempty"`                      // of all held-out predictions, 0 to 1
+	Low         float64                `protobuf:"fixed64,4,opt,name=low,proto3" json:"low,omitempty"`                                // low and high bound its 95 % confidence interval; for regression that of mae, or of r2 with several targets
+	High        float64                `protobuf:"fixed64,5,opt,name=high,proto3" json:"high,omitempty"`                              // the upper bound of that interval
+	Metrics     []*Metric              `protobuf:"bytes,6,rep,name=metrics,proto3" json:"metrics,omitempty"`                          // the metrics of the held-out predictions
+	MultiLabel  bool                   `protobuf:"varint,7,opt,name=multi_label,json=multiLabel,proto3" json:"multi_label,omitempty"` // an example can have several labels
+	Suspects    uint32                 `protobuf:"varint,8,opt,name=suspects,proto3" json:"suspects,omitempty"`                       // the number of examples whose label may be wrong
+	Temperature float32                `protobuf:"fixed32,9,opt,name=temperature,proto3" json:"temperature,omitempty"`                // 0 if the examples are too few for a calibration
 	// The file held-out.json, with the calibration, is stored as a blob until the job is deleted.
 	Manifest string    `protobuf:"bytes,10,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Bytes    uint64    `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes    uint64    `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`      // the size of that file
 	Problem  string    `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`   // why there is no result; the other fields are then unset
 	Measured *Measured `protobuf:"bytes,13,opt,name=measured,proto3" json:"measured,omitempty"` // without thresholds; unset in the results of earlier releases
 	// The interval of each class's recall, under the conditions of Measured.correct_by_class. That of a class
@@ -461,8 +461,8 @@ func (x *CrossValidation) GetRecallIntervals() []*Interval {
 // Interval is a 95 % confidence interval.
 type Interval struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Low           float64                `protobuf:"fixed64,1,opt,name=low,proto3" json:"low,omitempty"`
-	High          float64                `protobuf:"fixed64,2,opt,name=high,proto3" json:"high,omitempty"`
+	Low           float64                `protobuf:"fixed64,1,opt,name=low,proto3" json:"low,omitempty"`   // the lower bound
+	High          float64                `protobuf:"fixed64,2,opt,name=high,proto3" json:"high,omitempty"` // the upper bound
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -513,13 +513,12 @@ func (x *Interval) GetHigh() float64 {
 
 // Course sums up how a job's training has gone.
 type Course struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Last   *EpochSummary          `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`     // the last finished epoch
-	Staged *EpochSummary          `protobuf:"bytes,2,opt,name=staged,proto3" json:"staged,omitempty"` // the best of the epochs with which earlier stages have ended
-	// The sums of the training steps since the last evaluation.
-	LossSum  float64 `protobuf:"fixed64,3,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"`
-	Correct  uint64  `protobuf:"varint,4,opt,name=correct,proto3" json:"correct,omitempty"`
-	Examples uint64  `protobuf:"varint,5,opt,name=examples,proto3" json:"examples,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Last     *EpochSummary          `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`                        // the last finished epoch
+	Staged   *EpochSummary          `protobuf:"bytes,2,opt,name=staged,proto3" json:"staged,omitempty"`                    // the best of the epochs with which earlier stages have ended
+	LossSum  float64                `protobuf:"fixed64,3,opt,name=loss_sum,json=lossSum,proto3" json:"loss_sum,omitempty"` // the sum of the losses of the training examples since the last evaluation
+	Correct  uint64                 `protobuf:"varint,4,opt,name=correct,proto3" json:"correct,omitempty"`                 // how many of those examples were classified correctly
+	Examples uint64                 `protobuf:"varint,5,opt,name=examples,proto3" json:"examples,omitempty"`               // the number of those examples
 	// The epoch after staged with the lowest score. It is empty until there is one, and absent if the
 	// job does not record it.
 	Lowest        *EpochSummary `protobuf:"bytes,6,opt,name=lowest,proto3" json:"lowest,omitempty"`
@@ -679,8 +678,8 @@ func (x *EpochSummary) GetScore() float64 {
 // Metric is a figure with a name, such as balanced_accuracy.
 type Metric struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Value         float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // as in job files
+	Value         float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"` // its value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -732,26 +731,24 @@ func (x *Metric) GetValue() float64 {
 // Copies counts examples whose image is also among the training examples. It also has the other facts about a
 // job's data set that qualify its figures. Coordinators only store it, and keep fields that they do not know.
 type Copies struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Validation uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
-	Test       uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
-	// The other leaks, as in data.Leaks.
-	NearValidation    uint32 `protobuf:"varint,3,opt,name=near_validation,json=nearValidation,proto3" json:"near_validation,omitempty"`
-	NearTest          uint32 `protobuf:"varint,4,opt,name=near_test,json=nearTest,proto3" json:"near_test,omitempty"`
-	GroupedValidation uint32 `protobuf:"varint,5,opt,name=grouped_validation,json=groupedValidation,proto3" json:"grouped_validation,omitempty"`
-	GroupedTest       uint32 `protobuf:"varint,6,opt,name=grouped_test,json=groupedTest,proto3" json:"grouped_test,omitempty"`
-	TrainedValidation uint32 `protobuf:"varint,7,opt,name=trained_validation,json=trainedValidation,proto3" json:"trained_validation,omitempty"`
-	TrainedTest       uint32 `protobuf:"varint,8,opt,name=trained_test,json=trainedTest,proto3" json:"trained_test,omitempty"`
-	Untraced          bool   `protobuf:"varint,9,opt,name=untraced,proto3" json:"untraced,omitempty"`
-	TaughtValidation  uint32 `protobuf:"varint,10,opt,name=taught_validation,json=taughtValidation,proto3" json:"taught_validation,omitempty"`
-	TaughtTest        uint32 `protobuf:"varint,11,opt,name=taught_test,json=taughtTest,proto3" json:"taught_test,omitempty"`
-	TeacherUntraced   bool   `protobuf:"varint,12,opt,name=teacher_untraced,json=teacherUntraced,proto3" json:"teacher_untraced,omitempty"`
-	// These messages are unset if the client has not counted them, as in earlier releases.
-	Folds           *FoldLeaks       `protobuf:"bytes,13,opt,name=folds,proto3" json:"folds,omitempty"`
-	Unlabelled      *UnlabelledLeaks `protobuf:"bytes,14,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`
-	ValidationSplit *Holdout         `protobuf:"bytes,15,opt,name=validation_split,json=validationSplit,proto3" json:"validation_split,omitempty"`
-	TestSplit       *Holdout         `protobuf:"bytes,16,opt,name=test_split,json=testSplit,proto3" json:"test_split,omitempty"`
-	LeftOut         []*LeftOut       `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Validation        uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`                                        // validation examples that are exact copies of training images
+	Test              uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`                                                    // test examples that are exact copies of training images
+	NearValidation    uint32                 `protobuf:"varint,3,opt,name=near_validation,json=nearValidation,proto3" json:"near_validation,omitempty"`          // validation examples that are near-duplicates of training images
+	NearTest          uint32                 `protobuf:"varint,4,opt,name=near_test,json=nearTest,proto3" json:"near_test,omitempty"`                            // test examples that are near-duplicates of training images
+	GroupedValidation uint32                 `protobuf:"varint,5,opt,name=grouped_validation,json=groupedValidation,proto3" json:"grouped_validation,omitempty"` // validation examples whose group, such as a patient, also has training images
+	GroupedTest       uint32                 `protobuf:"varint,6,opt,name=grouped_test,json=groupedTest,proto3" json:"grouped_test,omitempty"`                   // test examples whose group also has training images
+	TrainedValidation uint32                 `protobuf:"varint,7,opt,name=trained_validation,json=trainedValidation,proto3" json:"trained_validation,omitempty"` // validation examples that the initial weights were trained on
+	TrainedTest       uint32                 `protobuf:"varint,8,opt,name=trained_test,json=trainedTest,proto3" json:"trained_test,omitempty"`                   // test examples that the initial weights were trained on
+	Untraced          bool                   `protobuf:"varint,9,opt,name=untraced,proto3" json:"untraced,omitempty"`                                            // it is unknown which images the initial weights were trained on
+	TaughtValidation  uint32                 `protobuf:"varint,10,opt,name=taught_validation,json=taughtValidation,proto3" json:"taught_validation,omitempty"`   // validation examples that the job's teacher was trained on
+	TaughtTest        uint32                 `protobuf:"varint,11,opt,name=taught_test,json=taughtTest,proto3" json:"taught_test,omitempty"`                     // test examples that the job's teacher was trained on
+	TeacherUntraced   bool                   `protobuf:"varint,12,opt,name=teacher_untraced,json=teacherUntraced,proto3" json:"teacher_untraced,omitempty"`      // it is unknown which images the teacher was trained on
+	Folds             *FoldLeaks             `protobuf:"bytes,13,opt,name=folds,proto3" json:"folds,omitempty"`                                                  // the leaks between the folds of a cross-validation; this and the next three are unset if the client has not counted them
+	Unlabelled        *UnlabelledLeaks       `protobuf:"bytes,14,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`                                        // the leaks through unlabelled images
+	ValidationSplit   *Holdout               `protobuf:"bytes,15,opt,name=validation_split,json=validationSplit,proto3" json:"validation_split,omitempty"`       // describes the validation examples
+	TestSplit         *Holdout               `protobuf:"bytes,16,opt,name=test_split,json=testSplit,proto3" json:"test_split,omitempty"`                         // describes the test examples
+	LeftOut           []*LeftOut             `protobuf:"bytes,17,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`                               // the images that are not among the examples, by reason
 	// What the client has found in the job's data, weights and settings. data_warnings has the same cautions as
 	// lines, for the clients of earlier releases.
 	Cautions    []*Notice    `protobuf:"bytes,18,rep,name=cautions,proto3" json:"cautions,omitempty"`
@@ -1036,11 +1033,11 @@ func (x *ExampleDigests) GetFiles() []byte {
 // ModelChoice says how the client has chosen a job's network from the training images.
 type ModelChoice struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
-	Effort     uint32                 `protobuf:"varint,1,opt,name=effort,proto3" json:"effort,omitempty"`
-	Metric     string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // of the candidates' scores, such as accuracy
-	Candidates []*Candidate           `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
-	Reason     string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`       // a clause that says why the chosen candidate has won
-	Trainings  []*TrainingTrial       `protobuf:"bytes,5,rep,name=trainings,proto3" json:"trainings,omitempty"` // of the chosen network
+	Effort     uint32                 `protobuf:"varint,1,opt,name=effort,proto3" json:"effort,omitempty"`        // as for --effort
+	Metric     string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"`         // of the candidates' scores, such as accuracy
+	Candidates []*Candidate           `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"` // the networks that were compared
+	Reason     string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`         // a clause that says why the chosen candidate has won
+	Trainings  []*TrainingTrial       `protobuf:"bytes,5,rep,name=trainings,proto3" json:"trainings,omitempty"`   // of the chosen network
 	// The chosen candidate has learned little, and the images have more detail than its input.
 	InputMayBeTooSmall bool `protobuf:"varint,6,opt,name=input_may_be_too_small,json=inputMayBeTooSmall,proto3" json:"input_may_be_too_small,omitempty"`
 	unknownFields      protoimpl.UnknownFields
@@ -1125,7 +1122,7 @@ type TrainingTrial struct {
 	Training      string                 `protobuf:"bytes,1,opt,name=training,proto3" json:"training,omitempty"`                              // a description, such as "all layers, flips"
 	Score         float64                `protobuf:"fixed64,2,opt,name=score,proto3" json:"score,omitempty"`                                  // on held-out training images
 	ScoredImages  uint32                 `protobuf:"varint,3,opt,name=scored_images,json=scoredImages,proto3" json:"scored_images,omitempty"` // their number
-	Chosen        bool                   `protobuf:"varint,4,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	Chosen        bool                   `protobuf:"varint,4,opt,name=chosen,proto3" json:"chosen,omitempty"`                                 // the job trains in this way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1191,12 +1188,12 @@ func (x *TrainingTrial) GetChosen() bool {
 // Candidate is a network that the model auto has considered.
 type Candidate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"` // a built-in model, or fast for the network that an effort trains from scratch
-	Pretrained    bool                   `protobuf:"varint,2,opt,name=pretrained,proto3" json:"pretrained,omitempty"`
-	Chosen        bool                   `protobuf:"varint,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
-	Excluded      string                 `protobuf:"bytes,4,opt,name=excluded,proto3" json:"excluded,omitempty"` // a clause that says why it could not be chosen; the fields below are then unset
-	Height        uint32                 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`    // of its input, in pixels
-	Width         uint32                 `protobuf:"varint,6,opt,name=width,proto3" json:"width,omitempty"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`                                    // a built-in model, or fast for the network that an effort trains from scratch
+	Pretrained    bool                   `protobuf:"varint,2,opt,name=pretrained,proto3" json:"pretrained,omitempty"`                         // it starts from published weights
+	Chosen        bool                   `protobuf:"varint,3,opt,name=chosen,proto3" json:"chosen,omitempty"`                                 // the job trains this network
+	Excluded      string                 `protobuf:"bytes,4,opt,name=excluded,proto3" json:"excluded,omitempty"`                              // a clause that says why it could not be chosen; the fields below are then unset
+	Height        uint32                 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`                                 // of its input, in pixels
+	Width         uint32                 `protobuf:"varint,6,opt,name=width,proto3" json:"width,omitempty"`                                   // of its input, in pixels
 	Macs          uint64                 `protobuf:"varint,7,opt,name=macs,proto3" json:"macs,omitempty"`                                     // the multiply-adds to predict one image
 	Score         float64                `protobuf:"fixed64,8,opt,name=score,proto3" json:"score,omitempty"`                                  // cross-validated
 	ScoredImages  uint32                 `protobuf:"varint,9,opt,name=scored_images,json=scoredImages,proto3" json:"scored_images,omitempty"` // the training images that the score is measured on; 0 if there is no score
@@ -1353,7 +1350,7 @@ func (x *Account) GetUpdate() *NewImages {
 // NewImages counts the labelled examples that a job's initial weights have not seen.
 type NewImages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Images        uint32                 `protobuf:"varint,1,opt,name=images,proto3" json:"images,omitempty"`
+	Images        uint32                 `protobuf:"varint,1,opt,name=images,proto3" json:"images,omitempty"`   // their number
 	Trained       uint32                 `protobuf:"varint,2,opt,name=trained,proto3" json:"trained,omitempty"` // those of them in the training split
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1408,8 +1405,8 @@ type Notice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // the kind of the caution in JSON
 	Weight        string                 `protobuf:"bytes,2,opt,name=weight,proto3" json:"weight,omitempty"` // caution or grave
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	Remedy        string                 `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`     // what was found, for people
+	Remedy        string                 `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"` // what to do about it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1560,10 +1557,10 @@ func (x *FoldLeaks) GetRelabelled() uint32 {
 // UnlabelledLeaks counts the held-out examples whose group has unlabelled training images.
 type UnlabelledLeaks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Validation    uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"`
-	Test          uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`
-	Folds         uint32                 `protobuf:"varint,3,opt,name=folds,proto3" json:"folds,omitempty"`
-	Unknown       uint32                 `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"` // unlabelled images whose group is not known, although the set has groups
+	Validation    uint32                 `protobuf:"varint,1,opt,name=validation,proto3" json:"validation,omitempty"` // such validation examples
+	Test          uint32                 `protobuf:"varint,2,opt,name=test,proto3" json:"test,omitempty"`             // such test examples
+	Folds         uint32                 `protobuf:"varint,3,opt,name=folds,proto3" json:"folds,omitempty"`           // such examples in the folds of a cross-validation
+	Unknown       uint32                 `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"`       // unlabelled images whose group is not known, although the set has groups
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1698,7 +1695,7 @@ func (x *Holdout) GetRelabelled() uint32 {
 // Groups describes the groups, such as patients, of some examples.
 type Groups struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
-	Count            uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Count            uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`                                                         // the number of groups
 	Effective        float64                `protobuf:"fixed64,2,opt,name=effective,proto3" json:"effective,omitempty"`                                                // Kish's effective number: the square of the sizes' sum, divided by the sum of their squares
 	Suspected        bool                   `protobuf:"varint,3,opt,name=suspected,proto3" json:"suspected,omitempty"`                                                 // nobody has named them
 	EffectiveByClass []float64              `protobuf:"fixed64,4,rep,packed,name=effective_by_class,json=effectiveByClass,proto3" json:"effective_by_class,omitempty"` // the same number for the examples of each class, if there are two
@@ -1836,9 +1833,9 @@ func (x *ClassSizes) GetSomeEmpty() []uint32 {
 // LeftOut counts the images of a set's folder that are not among its examples for one reason.
 type LeftOut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	Images        uint32                 `protobuf:"varint,2,opt,name=images,proto3" json:"images,omitempty"`
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // for people: which images they are, and what to do
+	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`  // the reason's name
+	Images        uint32                 `protobuf:"varint,2,opt,name=images,proto3" json:"images,omitempty"` // the number of images
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`      // for people: which images they are, and what to do
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -26,7 +26,7 @@ type SetKind int32
 
 const (
 	SetKind_SET_KIND_UNSPECIFIED SetKind = 0 // the manifest is still being fetched
-	SetKind_SET_KIND_DATA        SetKind = 1
+	SetKind_SET_KIND_DATA        SetKind = 1 // a data set
 	SetKind_SET_KIND_BLOB        SetKind = 2 // weights or a whole state that jobs start from
 )
 
@@ -71,6 +71,7 @@ func (SetKind) EnumDescriptor() ([]byte, []int) {
 	return file_storage_proto_rawDescGZIP(), []int{0}
 }
 
+// NameList has the file names of a data set's examples.
 type NameList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of the set's manifest
@@ -159,9 +160,10 @@ func (*PutNamesResponse) Descriptor() ([]byte, []int) {
 	return file_storage_proto_rawDescGZIP(), []int{1}
 }
 
+// FetchNamesRequest names a data set.
 type FetchNamesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // the SHA-256 of its manifest, 32 bytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -203,10 +205,11 @@ func (x *FetchNamesRequest) GetDigest() []byte {
 	return nil
 }
 
+// UsageRequest asks for a page of jobs or data sets.
 type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"` // list data sets and blobs instead of jobs
-	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Sets          bool                   `protobuf:"varint,1,opt,name=sets,proto3" json:"sets,omitempty"`       // list data sets and blobs instead of jobs
+	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`   // how many to skip
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`     // 0 means 1000, which is also the most
 	Compare       bool                   `protobuf:"varint,4,opt,name=compare,proto3" json:"compare,omitempty"` // count the changes between the versions of a data set
 	unknownFields protoimpl.UnknownFields
@@ -271,13 +274,14 @@ func (x *UsageRequest) GetCompare() bool {
 	return false
 }
 
+// UsageResponse is a page of jobs or data sets, with their disk space.
 type UsageResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobUsage            `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	Sets          []*SetUsage            `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
+	Jobs          []*JobUsage            `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`    // the jobs on this page
+	Sets          []*SetUsage            `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`    // the data sets and blobs on this page
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"` // on all pages
 	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // on all pages; a shared shard counts once
-	Disks         []*DiskSpace           `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`
+	Disks         []*DiskSpace           `protobuf:"bytes,5,rep,name=disks,proto3" json:"disks,omitempty"`  // the coordinators' disks
 	Blobs         uint32                 `protobuf:"varint,6,opt,name=blobs,proto3" json:"blobs,omitempty"` // how many of count are blobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -355,14 +359,15 @@ func (x *UsageResponse) GetBlobs() uint32 {
 	return 0
 }
 
+// JobUsage is the disk space of a job.
 type JobUsage struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Job            string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Phase          Phase                  `protobuf:"varint,2,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`
-	Owner          string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	EndedUnixNanos int64                  `protobuf:"varint,4,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`
-	Bytes          int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"` // on the leader's disk
-	Blob           string                 `protobuf:"bytes,6,opt,name=blob,proto3" json:"blob,omitempty"`    // the manifest of the blob that the job starts from, or empty
+	Job            string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`                                                // the job's ID
+	Phase          Phase                  `protobuf:"varint,2,opt,name=phase,proto3,enum=convoy.v1.Phase" json:"phase,omitempty"`                      // its phase
+	Owner          string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`                                            // who has submitted it
+	EndedUnixNanos int64                  `protobuf:"varint,4,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"` // when it ended, or 0
+	Bytes          int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`                                           // on the leader's disk
+	Blob           string                 `protobuf:"bytes,6,opt,name=blob,proto3" json:"blob,omitempty"`                                              // the manifest of the blob that the job starts from, or empty
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -439,25 +444,26 @@ func (x *JobUsage) GetBlob() string {
 	return ""
 }
 
+// SetUsage describes a stored data set or blob.
 type SetUsage struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
-	Manifest          string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // 64 hex digits
-	Name              string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`         // a blob's means nothing
-	Bytes             int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	OwnBytes          int64                  `protobuf:"varint,4,opt,name=own_bytes,json=ownBytes,proto3" json:"own_bytes,omitempty"` // in shards that no other set has
-	Jobs              uint32                 `protobuf:"varint,5,opt,name=jobs,proto3" json:"jobs,omitempty"`                         // that use it
-	NeededBy          string                 `protobuf:"bytes,6,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`  // a job that prevents its deletion, or empty
-	Deletions         uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`               // see DataRecord
-	UsedUnixNanos     int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`
-	Kind              SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`
-	SeveralLabels     bool                   `protobuf:"varint,10,opt,name=several_labels,json=severalLabels,proto3" json:"several_labels,omitempty"` // for an image
-	Examples          uint32                 `protobuf:"varint,11,opt,name=examples,proto3" json:"examples,omitempty"`                                // of all splits; 0 for a blob
-	UploadedUnixNanos int64                  `protobuf:"varint,12,opt,name=uploaded_unix_nanos,json=uploadedUnixNanos,proto3" json:"uploaded_unix_nanos,omitempty"`
-	Previous          string                 `protobuf:"bytes,13,opt,name=previous,proto3" json:"previous,omitempty"`      // the manifest of the set of this name that was uploaded before it, or empty
-	Change            *SetChange             `protobuf:"bytes,14,opt,name=change,proto3" json:"change,omitempty"`          // since previous; unset if that is not known yet, or the caller may not read both
-	Place             string                 `protobuf:"bytes,15,opt,name=place,proto3" json:"place,omitempty"`            // where it lies, if the coordinators do not store it; bytes then has no shards
-	Unlabelled        uint32                 `protobuf:"varint,16,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"` // among examples
-	Target            string                 `protobuf:"bytes,17,opt,name=target,proto3" json:"target,omitempty"`          // as in the manifest: empty for one class, "several" or "numbers"
+	Manifest          string                 `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"`                                                // 64 hex digits
+	Name              string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                                        // a blob's means nothing
+	Bytes             int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                                                     // its size
+	OwnBytes          int64                  `protobuf:"varint,4,opt,name=own_bytes,json=ownBytes,proto3" json:"own_bytes,omitempty"`                               // in shards that no other set has
+	Jobs              uint32                 `protobuf:"varint,5,opt,name=jobs,proto3" json:"jobs,omitempty"`                                                       // that use it
+	NeededBy          string                 `protobuf:"bytes,6,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`                                // a job that prevents its deletion, or empty
+	Deletions         uint64                 `protobuf:"varint,7,opt,name=deletions,proto3" json:"deletions,omitempty"`                                             // see DataRecord
+	UsedUnixNanos     int64                  `protobuf:"varint,8,opt,name=used_unix_nanos,json=usedUnixNanos,proto3" json:"used_unix_nanos,omitempty"`              // when a job last used it
+	Kind              SetKind                `protobuf:"varint,9,opt,name=kind,proto3,enum=convoy.v1.SetKind" json:"kind,omitempty"`                                // what it holds
+	SeveralLabels     bool                   `protobuf:"varint,10,opt,name=several_labels,json=severalLabels,proto3" json:"several_labels,omitempty"`               // for an image
+	Examples          uint32                 `protobuf:"varint,11,opt,name=examples,proto3" json:"examples,omitempty"`                                              // of all splits; 0 for a blob
+	UploadedUnixNanos int64                  `protobuf:"varint,12,opt,name=uploaded_unix_nanos,json=uploadedUnixNanos,proto3" json:"uploaded_unix_nanos,omitempty"` // when the cluster recorded it
+	Previous          string                 `protobuf:"bytes,13,opt,name=previous,proto3" json:"previous,omitempty"`                                               // the manifest of the set of this name that was uploaded before it, or empty
+	Change            *SetChange             `protobuf:"bytes,14,opt,name=change,proto3" json:"change,omitempty"`                                                   // since previous; unset if that is not known yet, or the caller may not read both
+	Place             string                 `protobuf:"bytes,15,opt,name=place,proto3" json:"place,omitempty"`                                                     // where it lies, if the coordinators do not store it; bytes then has no shards
+	Unlabelled        uint32                 `protobuf:"varint,16,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`                                          // among examples
+	Target            string                 `protobuf:"bytes,17,opt,name=target,proto3" json:"target,omitempty"`                                                   // as in the manifest: empty for one class, "several" or "numbers"
 	// Each job stores a data set with its own splits, so one name can have several entries with the same images.
 	TestExamples uint32 `protobuf:"varint,18,opt,name=test_examples,json=testExamples,proto3" json:"test_examples,omitempty"`
 	// The number of folds of the cross-validation for which the set is stored, or 0.
@@ -659,8 +665,8 @@ func (x *SetUsage) GetUnreadable() bool {
 // SetChange counts images, whatever their labels and splits.
 type SetChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Added         uint32                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
-	Removed       uint32                 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
+	Added         uint32                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`     // images that the previous set lacks
+	Removed       uint32                 `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"` // images that only the previous set has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -709,10 +715,11 @@ func (x *SetChange) GetRemoved() uint32 {
 	return 0
 }
 
+// DeleteJobsRequest names the jobs to delete.
 type DeleteJobsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // IDs; in a dry run also names that only one job has
-	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Jobs          []string               `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                                         // IDs; in a dry run also names that only one job has
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`                      // only say what would be deleted
 	SkipProtected bool                   `protobuf:"varint,3,opt,name=skip_protected,json=skipProtected,proto3" json:"skip_protected,omitempty"` // leave out the jobs that retention would not delete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -769,11 +776,12 @@ func (x *DeleteJobsRequest) GetSkipProtected() bool {
 	return false
 }
 
+// DeleteDataRequest names the data set to delete.
 type DeleteDataRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Set           string                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"` // the manifest's digest; in a dry run also 8 or more of its digits, or a name
-	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	Deletions     uint64                 `protobuf:"varint,3,opt,name=deletions,proto3" json:"deletions,omitempty"` // from SetUsage, so that a late retry spares a new upload
+	Set           string                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`                      // the manifest's digest; in a dry run also 8 or more of its digits, or a name
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only say what would be deleted
+	Deletions     uint64                 `protobuf:"varint,3,opt,name=deletions,proto3" json:"deletions,omitempty"`         // from SetUsage, so that a late retry spares a new upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -832,9 +840,9 @@ func (x *DeleteDataRequest) GetDeletions() uint64 {
 // Deletion is what is deleted, or would be.
 type Deletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          []*JobUsage            `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	Sets          []*SetUsage            `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
-	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Jobs          []*JobUsage            `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`                          // the jobs
+	Sets          []*SetUsage            `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`                          // the data sets and blobs
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                       // the disk space that this frees
 	MoreJobs      uint32                 `protobuf:"varint,4,opt,name=more_jobs,json=moreJobs,proto3" json:"more_jobs,omitempty"` // that are not listed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -898,10 +906,11 @@ func (x *Deletion) GetMoreJobs() uint32 {
 	return 0
 }
 
+// RetainRequest reads or sets the retention policy.
 type RetainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Policy        *Retention             `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"` // unset keeps the current one
-	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Policy        *Retention             `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                // unset keeps the current one
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only say what the policy would delete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -950,9 +959,10 @@ func (x *RetainRequest) GetDryRun() bool {
 	return false
 }
 
+// RetainResponse has the retention policy and its effect.
 type RetainResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Policy        *Retention             `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy        *Retention             `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`       // the limits
 	Due           *Deletion              `protobuf:"bytes,2,opt,name=due,proto3" json:"due,omitempty"`             // what the policy deletes next
 	Suspended     *Retention             `protobuf:"bytes,3,opt,name=suspended,proto3" json:"suspended,omitempty"` // as Control.suspended_retention
 	unknownFields protoimpl.UnknownFields
@@ -1049,9 +1059,9 @@ func (*SpaceRequest) Descriptor() ([]byte, []int) {
 // DiskSpace describes the disk of a coordinator's data folder, in bytes.
 type DiskSpace struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
-	Free          int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
-	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`                                      // the coordinator's ID
+	Free          int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`                                           // the space that is free
+	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`                                         // the disk's size
 	MinFree       int64                  `protobuf:"varint,4,opt,name=min_free,json=minFree,proto3" json:"min_free,omitempty"`                      // with less, it takes no new jobs or data
 	Problem       string                 `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`                                      // why the figures are missing
 	FeatureBytes  *int64                 `protobuf:"varint,6,opt,name=feature_bytes,json=featureBytes,proto3,oneof" json:"feature_bytes,omitempty"` // of its feature cache

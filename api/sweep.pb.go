@@ -21,6 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Outcome says how far a trial of a sweep has come.
 type Outcome int32
 
 const (
@@ -28,8 +29,8 @@ const (
 	Outcome_OUTCOME_WAITING   Outcome = 1 // at a rung, for the other trials
 	Outcome_OUTCOME_STOPPED   Outcome = 2 // at a rung
 	Outcome_OUTCOME_FINISHED  Outcome = 3 // it ran as far as the job would outside a sweep
-	Outcome_OUTCOME_FAILED    Outcome = 4
-	Outcome_OUTCOME_CANCELLED Outcome = 5
+	Outcome_OUTCOME_FAILED    Outcome = 4 // its job has failed
+	Outcome_OUTCOME_CANCELLED Outcome = 5 // its job was cancelled
 )
 
 // Enum value maps for Outcome.
@@ -82,7 +83,7 @@ func (Outcome) EnumDescriptor() ([]byte, []int) {
 // SweepPlan says how the trials of a sweep are compared.
 type SweepPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // the sweep's name, with which its ID begins
 	Metric        string                 `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"` // "accuracy" or "loss", of the validation examples, or else of the test examples
 	Keys          []string               `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`     // the keys of the job file that vary
 	Rungs         []*Rung                `protobuf:"bytes,4,rep,name=rungs,proto3" json:"rungs,omitempty"`   // by rising epochs; none if all trials run to their end
@@ -152,8 +153,8 @@ func (x *SweepPlan) GetRungs() []*Rung {
 // epochs, and only the best ones continue.
 type Rung struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epochs        uint32                 `protobuf:"varint,1,opt,name=epochs,proto3" json:"epochs,omitempty"`
-	Keep          uint32                 `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"`
+	Epochs        uint32                 `protobuf:"varint,1,opt,name=epochs,proto3" json:"epochs,omitempty"` // the epochs after which the trials are compared
+	Keep          uint32                 `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"`     // how many trials continue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,18 +206,18 @@ func (x *Rung) GetKeep() uint32 {
 // SweepRecord is a sweep as the log has it.
 type SweepRecord struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
-	Sweep              string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"` // its ID
-	RequestId          string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Owner              string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	Plan               *SweepPlan             `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
-	Trials             []*Trial               `protobuf:"bytes,5,rep,name=trials,proto3" json:"trials,omitempty"`
-	Number             uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`   // JobRecord.number of its first trial
-	Decided            uint32                 `protobuf:"varint,7,opt,name=decided,proto3" json:"decided,omitempty"` // rungs
-	Winner             uint32                 `protobuf:"varint,8,opt,name=winner,proto3" json:"winner,omitempty"`   // a trial's number, from 1; 0 if there is none
-	Ended              bool                   `protobuf:"varint,9,opt,name=ended,proto3" json:"ended,omitempty"`
-	Cancelled          bool                   `protobuf:"varint,10,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
-	SubmittedUnixNanos int64                  `protobuf:"varint,11,opt,name=submitted_unix_nanos,json=submittedUnixNanos,proto3" json:"submitted_unix_nanos,omitempty"`
-	EndedUnixNanos     int64                  `protobuf:"varint,12,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`
+	Sweep              string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`                                                         // its ID
+	RequestId          string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`                                // as it was submitted
+	Owner              string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`                                                         // who has submitted it
+	Plan               *SweepPlan             `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`                                                           // how its trials are compared
+	Trials             []*Trial               `protobuf:"bytes,5,rep,name=trials,proto3" json:"trials,omitempty"`                                                       // the trials, in their order
+	Number             uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`                                                      // JobRecord.number of its first trial
+	Decided            uint32                 `protobuf:"varint,7,opt,name=decided,proto3" json:"decided,omitempty"`                                                    // rungs
+	Winner             uint32                 `protobuf:"varint,8,opt,name=winner,proto3" json:"winner,omitempty"`                                                      // a trial's number, from 1; 0 if there is none
+	Ended              bool                   `protobuf:"varint,9,opt,name=ended,proto3" json:"ended,omitempty"`                                                        // all trials have ended
+	Cancelled          bool                   `protobuf:"varint,10,opt,name=cancelled,proto3" json:"cancelled,omitempty"`                                               // a user has cancelled it
+	SubmittedUnixNanos int64                  `protobuf:"varint,11,opt,name=submitted_unix_nanos,json=submittedUnixNanos,proto3" json:"submitted_unix_nanos,omitempty"` // when it was submitted
+	EndedUnixNanos     int64                  `protobuf:"varint,12,opt,name=ended_unix_nanos,json=endedUnixNanos,proto3" json:"ended_unix_nanos,omitempty"`             // when it ended, or 0
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -339,18 +340,18 @@ func (x *SweepRecord) GetEndedUnixNanos() int64 {
 // state if it finished, or else of the last rung that it reached.
 type Trial struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
-	Job          string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Values       []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"` // of SweepPlan.keys, as YAML
-	Outcome      Outcome                `protobuf:"varint,3,opt,name=outcome,proto3,enum=convoy.v1.Outcome" json:"outcome,omitempty"`
-	Epochs       uint32                 `protobuf:"varint,4,opt,name=epochs,proto3" json:"epochs,omitempty"` // 0 if there are no figures
-	TestLoss     float64                `protobuf:"fixed64,5,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`
-	TestAccuracy float64                `protobuf:"fixed64,6,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"`
-	Digest       []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`
-	Reason       string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"` // why it failed
+	Job          string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`                                         // the ID of its job
+	Values       []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`                                   // of SweepPlan.keys, as YAML
+	Outcome      Outcome                `protobuf:"varint,3,opt,name=outcome,proto3,enum=convoy.v1.Outcome" json:"outcome,omitempty"`         // how far it has come
+	Epochs       uint32                 `protobuf:"varint,4,opt,name=epochs,proto3" json:"epochs,omitempty"`                                  // 0 if there are no figures
+	TestLoss     float64                `protobuf:"fixed64,5,opt,name=test_loss,json=testLoss,proto3" json:"test_loss,omitempty"`             // the mean loss of the test examples
+	TestAccuracy float64                `protobuf:"fixed64,6,opt,name=test_accuracy,json=testAccuracy,proto3" json:"test_accuracy,omitempty"` // 0 to 1
+	Digest       []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`                                   // the digest of its state
+	Reason       string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`                                   // why it failed
 	// validation is set if the trial has validation examples, with zeros while epochs is 0. The
 	// test figures are then 0 unless the outcome is FINISHED.
 	Validation    *Scores   `protobuf:"bytes,9,opt,name=validation,proto3" json:"validation,omitempty"`
-	TestMeasured  *Measured `protobuf:"bytes,10,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"`
+	TestMeasured  *Measured `protobuf:"bytes,10,opt,name=test_measured,json=testMeasured,proto3" json:"test_measured,omitempty"` // further figures of the test examples
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,13 +501,14 @@ func (x *SweepCancel) GetSweep() string {
 	return ""
 }
 
+// SubmitSweepRequest describes a sweep, with a job file for each trial.
 type SubmitSweepRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"` // as in SubmitRequest
-	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Plan          *SweepPlan             `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
-	Trials        []*TrialRequest        `protobuf:"bytes,4,rep,name=trials,proto3" json:"trials,omitempty"`
-	Manifests     [][]byte               `protobuf:"bytes,5,rep,name=manifests,proto3" json:"manifests,omitempty"` // each as in SubmitRequest
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`                          // as in SubmitRequest
+	Plan          *SweepPlan             `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`                            // how the trials are compared
+	Trials        []*TrialRequest        `protobuf:"bytes,4,rep,name=trials,proto3" json:"trials,omitempty"`                        // the trials, in their order
+	Manifests     [][]byte               `protobuf:"bytes,5,rep,name=manifests,proto3" json:"manifests,omitempty"`                  // each as in SubmitRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -576,9 +578,10 @@ func (x *SubmitSweepRequest) GetManifests() [][]byte {
 	return nil
 }
 
+// TrialRequest is the job of one trial.
 type TrialRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	JobFile       []byte                 `protobuf:"bytes,1,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`
+	JobFile       []byte                 `protobuf:"bytes,1,opt,name=job_file,json=jobFile,proto3" json:"job_file,omitempty"`                          // as in SubmitRequest
 	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`                                           // see Trial
 	Manifest      uint32                 `protobuf:"varint,3,opt,name=manifest,proto3" json:"manifest,omitempty"`                                      // index into SubmitSweepRequest.manifests
 	Copies        *Copies                `protobuf:"bytes,4,opt,name=copies,proto3" json:"copies,omitempty"`                                           // as in SubmitRequest
@@ -664,7 +667,7 @@ func (x *TrialRequest) GetDataWarnings() []string {
 // that only one sweep has.
 type SweepRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`
+	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`      // the ID or the name
 	Patient       bool                   `protobuf:"varint,2,opt,name=patient,proto3" json:"patient,omitempty"` // for CancelSweep: see JobRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -714,6 +717,7 @@ func (x *SweepRequest) GetPatient() bool {
 	return false
 }
 
+// ListSweepsRequest asks for a page of sweeps.
 type ListSweepsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"` // only sweeps with a lower number; 0: from the newest on
@@ -758,10 +762,11 @@ func (x *ListSweepsRequest) GetBefore() uint64 {
 	return 0
 }
 
+// ListSweepsResponse is a page of sweeps.
 type ListSweepsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sweeps        []*SweepSummary        `protobuf:"bytes,1,rep,name=sweeps,proto3" json:"sweeps,omitempty"` // the newest first
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`    // there are older sweeps
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,12 +815,13 @@ func (x *ListSweepsResponse) GetMore() bool {
 	return false
 }
 
+// SweepSummary is a sweep in a list.
 type SweepSummary struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Record        *SweepRecord           `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // without its trials
-	Trials        uint32                 `protobuf:"varint,2,opt,name=trials,proto3" json:"trials,omitempty"`
-	EndedTrials   uint32                 `protobuf:"varint,3,opt,name=ended_trials,json=endedTrials,proto3" json:"ended_trials,omitempty"`
-	Winner        *Trial                 `protobuf:"bytes,4,opt,name=winner,proto3" json:"winner,omitempty"`
+	Record        *SweepRecord           `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                               // without its trials
+	Trials        uint32                 `protobuf:"varint,2,opt,name=trials,proto3" json:"trials,omitempty"`                              // the number of its trials
+	EndedTrials   uint32                 `protobuf:"varint,3,opt,name=ended_trials,json=endedTrials,proto3" json:"ended_trials,omitempty"` // how many of them have ended
+	Winner        *Trial                 `protobuf:"bytes,4,opt,name=winner,proto3" json:"winner,omitempty"`                               // unset until there is one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

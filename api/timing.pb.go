@@ -25,11 +25,11 @@ const (
 // means for one step.
 type Timing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         uint32                 `protobuf:"varint,1,opt,name=steps,proto3" json:"steps,omitempty"`
-	StepSeconds   float64                `protobuf:"fixed64,2,opt,name=step_seconds,json=stepSeconds,proto3" json:"step_seconds,omitempty"`
-	HoldSeconds   float64                `protobuf:"fixed64,3,opt,name=hold_seconds,json=holdSeconds,proto3" json:"hold_seconds,omitempty"` // in which the gradient was ready, but coordinators lagged
-	HeldBy        string                 `protobuf:"bytes,4,opt,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`                  // those coordinators; empty if it was mostly the log
-	Workers       []*WorkerTiming        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
+	Steps         uint32                 `protobuf:"varint,1,opt,name=steps,proto3" json:"steps,omitempty"`                                      // the number of steps that were measured
+	StepSeconds   float64                `protobuf:"fixed64,2,opt,name=step_seconds,json=stepSeconds,proto3" json:"step_seconds,omitempty"`      // the time of a whole step
+	HoldSeconds   float64                `protobuf:"fixed64,3,opt,name=hold_seconds,json=holdSeconds,proto3" json:"hold_seconds,omitempty"`      // in which the gradient was ready, but coordinators lagged
+	HeldBy        string                 `protobuf:"bytes,4,opt,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`                       // those coordinators; empty if it was mostly the log
+	Workers       []*WorkerTiming        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`                                   // the times of each worker
 	LinkBytes     uint64                 `protobuf:"varint,6,opt,name=link_bytes,json=linkBytes,proto3" json:"link_bytes,omitempty"`             // over the busiest link; 0 if all workers are on loopback
 	EnoughWorkers uint32                 `protobuf:"varint,7,opt,name=enough_workers,json=enoughWorkers,proto3" json:"enough_workers,omitempty"` // that are as fast as all; 0 if that is not known of fewer
 	// cause is arithmetic, slow_worker, thin_link, too_many_workers, short_steps,
@@ -192,8 +192,8 @@ func (x *Timing) GetSilentCoordinators() []string {
 // WorkerTiming divides a step into three parts. They are 0 for a worker without blocks.
 type WorkerTiming struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
-	Worker           string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
-	ComputeSeconds   float64                `protobuf:"fixed64,2,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"`
+	Worker           string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`                                                // the worker's ID
+	ComputeSeconds   float64                `protobuf:"fixed64,2,opt,name=compute_seconds,json=computeSeconds,proto3" json:"compute_seconds,omitempty"`        // the time in which it computes
 	SendSeconds      float64                `protobuf:"fixed64,3,opt,name=send_seconds,json=sendSeconds,proto3" json:"send_seconds,omitempty"`                 // results and gradient travel, are added and applied
 	WaitSeconds      float64                `protobuf:"fixed64,4,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`                 // for other workers and for coordinators
 	WaitsFor         string                 `protobuf:"bytes,5,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                            // the other worker that was last most often

@@ -21,11 +21,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// CreateTokenRequest has the terms of a new token.
 type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
-	ValidSeconds  int64                  `protobuf:"varint,2,opt,name=valid_seconds,json=validSeconds,proto3" json:"valid_seconds,omitempty"`
-	Uses          uint32                 `protobuf:"varint,3,opt,name=uses,proto3" json:"uses,omitempty"` // 0 means no limit
+	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`                                      // user, admin, worker or coordinator
+	ValidSeconds  int64                  `protobuf:"varint,2,opt,name=valid_seconds,json=validSeconds,proto3" json:"valid_seconds,omitempty"` // how long the token can be used
+	Uses          uint32                 `protobuf:"varint,3,opt,name=uses,proto3" json:"uses,omitempty"`                                     // 0 means no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,9 +82,10 @@ func (x *CreateTokenRequest) GetUses() uint32 {
 	return 0
 }
 
+// PersonalTokenRequest asks for a token that admits one person.
 type PersonalTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // the person's name; a user may give only that user's own
 	Terms         *CreateTokenRequest    `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"` // without a role, that of the person's key, or else user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -133,9 +135,10 @@ func (x *PersonalTokenRequest) GetTerms() *CreateTokenRequest {
 	return nil
 }
 
+// CreateTokenResponse has a new token.
 type CreateTokenResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"` // the secret text for --token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,9 +216,10 @@ func (*ListTokensRequest) Descriptor() ([]byte, []int) {
 	return file_tokens_proto_rawDescGZIP(), []int{3}
 }
 
+// RevokeTokensRequest names the tokens to revoke.
 type RevokeTokensRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tokens        []string               `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	Tokens        []string               `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"` // IDs, or whole tokens
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,9 +261,10 @@ func (x *RevokeTokensRequest) GetTokens() []string {
 	return nil
 }
 
+// EvictRequest names the holders whose keys are revoked.
 type EvictRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"` // of people or machines, as in their keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,10 +306,11 @@ func (x *EvictRequest) GetNames() []string {
 	return nil
 }
 
+// TokenList has the cluster's tokens and keys.
 type TokenList struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Tokens         []*TokenRecord         `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	Keys           []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Tokens         []*TokenRecord         `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`                                       // the tokens, without their secrets
+	Keys           []*KeyRecord           `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`                                           // the keys that the cluster knows
 	RevokedSerials [][]byte               `protobuf:"bytes,3,rep,name=revoked_serials,json=revokedSerials,proto3" json:"revoked_serials,omitempty"` // of those keys
 	Owners         []string               `protobuf:"bytes,4,rep,name=owners,proto3" json:"owners,omitempty"`                                       // of jobs and sweeps, sorted
 	unknownFields  protoimpl.UnknownFields

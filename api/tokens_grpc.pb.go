@@ -35,7 +35,9 @@ const (
 type TokensClient interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(ctx context.Context, in *TokensEnable, opts ...grpc.CallOption) (*TokenList, error)
+	// CreateToken returns a new secret token, with which others can join.
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
+	// ListTokens returns the tokens without their secrets, and the keys that the cluster has issued.
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*TokenList, error)
@@ -121,7 +123,9 @@ func (c *tokensClient) Admit(ctx context.Context, in *AdmitRequest, opts ...grpc
 type TokensServer interface {
 	// EnableTokens gives the cluster its authority. Repeating it adds new offline keys.
 	EnableTokens(context.Context, *TokensEnable) (*TokenList, error)
+	// CreateToken returns a new secret token, with which others can join.
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
+	// ListTokens returns the tokens without their secrets, and the keys that the cluster has issued.
 	ListTokens(context.Context, *ListTokensRequest) (*TokenList, error)
 	// RevokeTokens stops further uses. The keys that the tokens have admitted stay valid.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*TokenList, error)
@@ -330,7 +334,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// People is apart from Tokens, whose Go interfaces are released.
+// People has the calls about a person's own keys.
 type PeopleClient interface {
 	// CreatePersonalToken returns a token that gives one person another key.
 	CreatePersonalToken(ctx context.Context, in *PersonalTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
@@ -358,7 +362,7 @@ func (c *peopleClient) CreatePersonalToken(ctx context.Context, in *PersonalToke
 // All implementations must embed UnimplementedPeopleServer
 // for forward compatibility.
 //
-// People is apart from Tokens, whose Go interfaces are released.
+// People has the calls about a person's own keys.
 type PeopleServer interface {
 	// CreatePersonalToken returns a token that gives one person another key.
 	CreatePersonalToken(context.Context, *PersonalTokenRequest) (*CreateTokenResponse, error)

@@ -621,8 +621,8 @@ func (x *FeaturePiece) GetFeatures() []*Feature {
 // Extraction is the progress of the pass in which workers compute the features of frozen layers.
 type Extraction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Done          uint32                 `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"` // examples
-	Total         uint32                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Done          uint32                 `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"`       // examples
+	Total         uint32                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`     // the examples of the whole pass
 	Teacher       bool                   `protobuf:"varint,3,opt,name=teacher,proto3" json:"teacher,omitempty"` // the pass is that of the job's teacher
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

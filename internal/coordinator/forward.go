@@ -125,6 +125,7 @@ type leaderForwarder struct {
 var errLeaderMoved = errors.New("leadership has moved")
 
 func (f *leaderForwarder) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	assignRequestID(req)
 	if _, ok := leaderRoutedMethods[info.FullMethod]; !ok || hasHeader(ctx, handleLocallyHeader) {
 		return handler(ctx, req)
 	}

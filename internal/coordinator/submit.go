@@ -53,6 +53,9 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 	if j := s.findJobByRequestID(req.GetRequestId()); j != nil {
 		return &api.SubmitResponse{Job: j}, nil
 	}
+	if err := s.copyBaseJob(ctx, req); err != nil {
+		return nil, err
+	}
 	t, err := s.validateJob(ctx, req)
 	if err != nil {
 		return nil, err
@@ -78,7 +81,7 @@ func (s *jobService) Submit(ctx context.Context, req *api.SubmitRequest) (*api.S
 // validateJob parses and resolves a submitted job file, and checks that the job fits into the cluster's
 // memory. It writes nothing.
 func (s *jobService) validateJob(ctx context.Context, req *api.SubmitRequest) (t validatedJob, err error) {
-	file, err := job.Parse(req.GetJobFile(), "job file")
+	file, err := job.Parse(req.GetJobFile(), "job file", req.GetSet()...)
 	if err != nil {
 		return t, invalidArgument(err)
 	}
@@ -131,7 +134,7 @@ func resolveManifest(file job.File, clientManifest []byte) (core.Manifest, error
 		return m, nil
 	}
 	if len(clientManifest) == 0 {
-		return core.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it", core.NeedsFolder(file.Data.Name))
+		return core.Manifest{}, file.Errorf("data.name", "%w; the job came without a manifest: `coordinator job submit` reads the folder and sends it, and base_job takes that of an earlier job", core.NeedsFolder(file.Data.Name))
 	}
 	m, err := parseManifest(clientManifest)
 	if err == nil && (m.Builtin() || m.Name != file.Data.Name) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -58,12 +59,22 @@ func TestTranscripts(t *testing.T) {
 
 // testPage stops at the first wrong step, because the later ones may wait for what it should have done.
 func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps []step) {
+	var grpcTools string
+	if mentions(steps, "grpcurl") {
+		if grpcTools = os.Getenv("TEST_GRPC_TOOLS"); grpcTools == "" {
+			t.Skip("the page needs grpcurl and grpcio-tools: `make grpc-guide` installs them, and sets TEST_GRPC_TOOLS to their folders")
+		}
+	}
 	p, all := sandbox(t), slices.Concat(before, steps)
 	drawSamples(t, p.dir, all)
 	if p.s3 = mentions(all, "s3://"); p.s3 && mentions(all, "pets") {
 		s3.PutFolder("pets", filepath.Join(p.dir, "pets"))
 	}
+	saveScripts(t, p.dir, text)
 	sh, edits := startShell(t, p), []edit(nil)
+	if grpcTools != "" {
+		sh.run(t, "PATH='"+grpcTools+"':$PATH")
+	}
 	if !skip.MayDownload() {
 		sh.run(t, "export "+offline+"=1")
 	}
@@ -86,6 +97,22 @@ func testPage(t *testing.T, s3 *s3test.Server, page, text string, before, steps 
 	}
 	if *update {
 		rewrite(t, page, text, edits)
+	}
+}
+
+// namedScript matches the first line of a Python block that the page tells the reader to save.
+var namedScript = regexp.MustCompile(`^# (\w+\.py)\b`)
+
+// saveScripts writes those blocks of a page into a folder.
+func saveScripts(t *testing.T, dir, page string) {
+	t.Helper()
+	for _, b := range blocks(page) {
+		text := strings.Join(b.text, "\n") + "\n"
+		if name := namedScript.FindStringSubmatch(text); name != nil && b.info == "python" {
+			if err := os.WriteFile(filepath.Join(dir, name[1]), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }
 
@@ -123,7 +150,7 @@ func TestPagesSkipDownloads(t *testing.T) {
 	}
 }
 
-// workspace is where a reader types: a folder with the examples, and the programs.
+// workspace is where a reader types: a folder with the examples and the .proto files, and the programs.
 type workspace struct {
 	dir, bin, goRun string
 	s3              bool // the shell gets the variables of s3test
@@ -132,12 +159,14 @@ type workspace struct {
 func sandbox(t *testing.T) workspace {
 	t.Helper()
 	p := workspace{dir: t.TempDir(), bin: testenv.BuildPrograms(t)}
-	examples, err := filepath.Abs("../../examples")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(examples, filepath.Join(p.dir, "examples")); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"examples", "api"} {
+		source, err := filepath.Abs("../../" + name)
+		if err == nil {
+			err = os.Symlink(source, filepath.Join(p.dir, name))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	// The program knows by its folder that `go run` started it.
 	p.goRun = filepath.Join(t.TempDir(), "go-build1", "coordinator")
