@@ -92,7 +92,8 @@ function openReview(card) {
 async function askAboutExample(path, values, options) {
   const query = new URLSearchParams([["job", new URLSearchParams(location.search).get("job") ?? ""], ...values]);
   const response = await fetch(`${path}?${query}`, options).catch(() => {
-    throw new Error("the page's server does not answer: start it again with `coordinator job web RUN`, and open its new link");
+    const remedy = ": start it again with `coordinator job web RUN`, and open its new link"; // only for local runs
+    throw new Error("the page's server does not answer" + (mayDecide() ? remedy : ""));
   });
   if (!response.ok) throw new Error((await response.text()).trim());
   return response;
