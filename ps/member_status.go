@@ -51,6 +51,8 @@ func (s *statusReporter) replicaStatuses(ctx context.Context, members []raftnode
 		if responses[i] != nil {
 			fillReplicaStatus(rows[i], m, responses[i], jobID)
 			rows[i].Problem = cmp.Or(describeWhoCannotReach(responses[i], responses), rows[i].Problem, describeLag(m, lag))
+		} else if lag.IsCatchingUp { // the log may leave no room on its link for the status call
+			rows[i].Problem = describeLag(m, lag)
 		}
 	}
 	return rows

@@ -27,6 +27,8 @@ type FollowerLag struct {
 	// MissingEntries is the number of log entries that the follower has not
 	// confirmed. It is 0 if the follower had them all when it stopped responding.
 	MissingEntries uint64
+	// IsCatchingUp is true if the follower has confirmed further entries lately.
+	IsCatchingUp bool
 }
 
 // replicationProgress records how much of the log each follower has confirmed
@@ -45,6 +47,8 @@ type followerProgress struct {
 	// upToDateAt is the latest time at which the follower is known to have had
 	// the whole log, or else the time of the term's first RPC.
 	upToDateAt time.Time
+	// advancedAt is when matchIndex last grew.
+	advancedAt time.Time
 }
 
 // update calls change with a follower's progress in a term, under the lock. It
@@ -72,7 +76,7 @@ func (n *Node) LagOf(memberID string) (lag FollowerLag) {
 	n.replication.update(raft.ServerID(memberID), n.Term(), func(p *followerProgress) {
 		// An idle leader's heartbeats may be almost half an election timeout apart.
 		if behind := time.Since(p.upToDateAt); behind >= max(minReportedLag, n.electionTimeout()) {
-			lag = FollowerLag{behind, lastIndex - min(lastIndex, p.matchIndex)}
+			lag = FollowerLag{behind, lastIndex - min(lastIndex, p.matchIndex), time.Since(p.advancedAt) < minReportedLag}
 		}
 	})
 	return lag
@@ -138,7 +142,9 @@ func (t peerTransport) appendBatch(id raft.ServerID, to raft.ServerAddress, batc
 			p.matchIndex = 0
 			return
 		}
-		p.matchIndex = max(p.matchIndex, batch.PrevLogEntry+uint64(len(batch.Entries)))
+		if confirmed := batch.PrevLogEntry + uint64(len(batch.Entries)); confirmed > p.matchIndex {
+			p.matchIndex, p.advancedAt = confirmed, time.Now()
+		}
 		if p.matchIndex >= lastIndex && sentAt.After(p.upToDateAt) {
 			p.upToDateAt = sentAt
 		}

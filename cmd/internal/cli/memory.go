@@ -40,7 +40,7 @@ func TendMemory() {
 	if limit := host.Memory(); os.Getenv("GOMEMLIMIT") == "" && limit < math.MaxInt64 {
 		debug.SetMemoryLimit(limit - max(limit/headroom, min(leastHeadroom, limit/4)))
 	}
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+	if os.Getenv("GOGC") == "" {
 		tend(&mark{percent: 100})
 	}
 }
