@@ -21,6 +21,7 @@ import (
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/formats/picture"
 	"convoy/internal/lists"
+	"convoy/internal/system/bounded"
 	"convoy/internal/text/printable"
 )
 
@@ -100,7 +101,7 @@ func (e example) original(j *api.JobStatus) (image.Image, error) {
 	if height*width > photoPixels() {
 		return nil, fmt.Errorf("its %d×%d pixels are too many", width, height)
 	}
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, decode.MaxImageFile)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"convoy/internal/evaluate/runmodel"
 	"convoy/internal/evaluate/scoring"
 	"convoy/internal/runs"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/system/host"
 	"convoy/internal/system/platform"
@@ -124,7 +125,7 @@ func (v *visit) answerPhoto(body io.Reader) (a *photoAnswer, err error) {
 	if j == nil || !v.mayOpen(j, &note) || v.Problem != nil {
 		return nil, cmp.Or(v.Problem, refusal(codes.FailedPrecondition, "%s", note))
 	}
-	file, err := io.ReadAll(body)
+	file, err := bounded.ReadAll(body, maxPhotoBytes)
 	if err != nil {
 		return nil, failure.Mark(err, infer.ErrNotImage)
 	}

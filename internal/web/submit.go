@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 
@@ -14,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/internal/prepare"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failure"
 	"convoy/internal/text/printable"
 	"convoy/job"
@@ -89,6 +89,6 @@ func (d *draft) read(r *http.Request) (content []byte, name string, err error) {
 	if err != nil { // there is none
 		return []byte(d.File), "job file", nil
 	}
-	content, err = io.ReadAll(upload)
+	content, err = bounded.ReadAll(upload, maxFormBytes)
 	return content, fmt.Sprintf("%.80s", printable.Text(about.Filename)), errors.Join(err, upload.Close())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"convoy/digest"
+	"convoy/internal/system/bounded"
 	"convoy/internal/system/failpoint"
 )
 
@@ -100,7 +101,7 @@ func (f *logIntegrityFile) loadAndVerify() error {
 }
 
 func (f *logIntegrityFile) hashMetaDB() (digest.Sum, error) {
-	b, err := os.ReadFile(f.metaDBPath)
+	b, err := bounded.ReadFile(f.metaDBPath, bounded.Large())
 	return digest.Of(b), err
 }
 

@@ -6,6 +6,11 @@ import convoy
 JOB = {name: value for name, value in TINY.items() if name != "threads"}
 
 
+def test_a_sweep_is_not_a_job():
+    with pytest.raises(convoy.BadInput, match="coordinator job sweep"):
+        convoy.submit(sweep="sweep.yaml")
+
+
 def test_jobs(addr, photos, run, files):
     cluster = {"addr": addr, "timeout": f"{PATIENCE}s"}
     paths = sorted(photos.glob("*/*"))

@@ -33,7 +33,6 @@ func TestReadsAreBounded(t *testing.T) {
 		"test/", "tools/", "internal/test/", // not part of the product
 		"internal/lab/",         // reads only what its own child processes write
 		"internal/system/host/", // reads only the kernel's files, and package bounded imports it
-		"internal/web/", "ps/raftnode/",
 	}
 	eachSource(t, func(files *token.FileSet, file *ast.File) {
 		path, err := filepath.Rel(top, files.Position(file.Pos()).Filename)
