@@ -30,6 +30,9 @@ func (f machineFinder) find(name string) ([]string, error) {
 	if host == "" {
 		return nil, f.unknown(name, false)
 	}
+	if err := f.checkNamesakes(name); err != nil {
+		return nil, err
+	}
 	isCoordinator := slices.ContainsFunc(f.cluster.GetReplicas(), func(r *api.ReplicaStatus) bool { return r.Id == name })
 	for _, matches := range []func(w *api.WorkerStatus) bool{
 		func(w *api.WorkerStatus) bool { return apitext.MachineOf(w) == name },
@@ -62,6 +65,22 @@ func (f machineFinder) find(name string) ([]string, error) {
 		}
 	}
 	return nil, f.unknown(name, isCoordinator)
+}
+
+// checkNamesakes returns an error if a name is that of one host, and also that of another host's machine. That
+// happens if hosts share a home folder, and one has taken over the key that was named after the other.
+func (f machineFinder) checkNamesakes(name string) error {
+	host, workers := machinename.Canonical(name), f.cluster.GetWorkers()
+	onHost := lists.Find(workers, func(w *api.WorkerStatus) bool { return hostOf(w) == host && w.Machine != name })
+	elsewhere := lists.Find(workers, func(w *api.WorkerStatus) bool {
+		hasGeneratedID := w.Id != w.Machine
+		return w.Machine == name && hasGeneratedID && w.Host != "" && hostOf(w) != host && apitext.IsConnected(w)
+	})
+	if onHost == nil || elsewhere == nil {
+		return nil
+	}
+	return status.Errorf(codes.InvalidArgument, "%s is the host of worker %s, and the machine of worker %s on the host %.80q: name one of those workers",
+		name, onHost.Id, elsewhere.Id, elsewhere.Host)
 }
 
 // drainOfHost returns the drain of the machine that is named after a host, or nil. Its workers may have been off

@@ -21,6 +21,8 @@ func TestNamesOfMachines(t *testing.T) {
 			a, b, dotted, dashed, only,
 			{Id: "left", Machine: "left", Host: "twin"},
 			{Id: "right", Machine: "right", Host: "twin"},
+			{Id: "pc1-1-abcd", Machine: "pc1", Host: "pc2", Threads: 1},
+			{Id: "pc1-pc1-1-abcd", Machine: "pc1-pc1", Host: "pc1", Threads: 1},
 			{Id: "r1-worker", Machine: "r1-worker"},
 			{Id: "big_box_2-1-abcd", Machine: "big_box_2", Host: "big-box.b.org"},
 		},
@@ -33,7 +35,7 @@ func TestNamesOfMachines(t *testing.T) {
 	for name, want := range map[string]string{
 		"node7.a.org": a.Machine, "NODE7.B.ORG.": b.Machine, a.Machine: a.Machine, b.Id: b.Machine, "node7-a-org": a.Machine,
 		"gpu.lab": dotted.Machine, "gpu-lab": "gpu-lab", "node9": only.Machine, "twin": "left right", "left": "left",
-		"r1": "r1-worker", "big-box.b.org": "big_box_2", "off.lab.org": off,
+		"pc2": "pc1", "pc1-1-abcd": "pc1", "r1": "r1-worker", "big-box.b.org": "big_box_2", "off.lab.org": off,
 	} {
 		if got, err := f.find(name); strings.Join(got, " ") != want || err != nil {
 			t.Errorf("%s means %v, want %s: %v", name, got, want, err)
@@ -41,6 +43,7 @@ func TestNamesOfMachines(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"node7": "may mean several hosts: name one of the machines " + a.Machine + ", " + b.Machine,
+		"pc1":   "name one of those workers",
 		"r2":    "coordinator r2 has no worker of its own", "": "there is no machine", "node7.c.org": "there is no machine",
 	} {
 		if got, err := f.find(name); err == nil || !strings.Contains(err.Error(), want) {

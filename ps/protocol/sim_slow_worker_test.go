@@ -70,8 +70,8 @@ func TestWorkersThatStaySlowCostLittle(t *testing.T) {
 			step, first := u.settle(10*time.Second), len(u.publishedAt)
 			u.pass(span)
 			lost := span - time.Duration(len(u.publishedAt)-first)*step
-			// The last retry may overdraw the budget.
-			if most := time.Duration(slowWorkerRetryBudget*float64(span) + slowStepsPerRetry*factor*float64(step)); lost > most {
+			// The budget begins with the allowance of two minutes, and the last retry may overdraw it.
+			if most := time.Duration(slowWorkerRetryBudget*float64(span+2*time.Minute) + slowStepsPerRetry*factor*float64(step)); lost > most {
 				t.Errorf("retries lose %v in %v, want at most %v", lost, span, most)
 			}
 		})
