@@ -197,19 +197,9 @@ python-test: selection ## the Python package from a git URL and from a wheel; it
 		tools/python-test.sh tools/wheels.sh tools/version.sh tools/venv.sh \
 		cmd/internal/cli cmd/internal/cli/commands/modulecmd internal/data/examples infer internal/modelfile internal/hub" $@ tools/python-test.sh
 
-GRPCURL := github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4
-
-bin/grpc/grpcurl:
-	$(NO_CGO) GOBIN="$(CURDIR)/bin/grpc" go install $(GRPCURL)
-
 .PHONY: grpc-guide
 grpc-guide: build selection ## the commands of docs/guides/grpc.md, with grpcurl and with generated Python stubs; needs jq
-	$(CHANGED) -reads "docs/guides/grpc.md docs/reference/grpc.md api keys internal/coordinator test/manual" $@ $(MAKE) --old-file=build grpc-guide-always
-
-.PHONY: grpc-guide-always
-grpc-guide-always: build bin/grpc/grpcurl
-	python=$$(tools/venv.sh grpc 'grpcio-tools>=1.86.1') && TEST_GRPC_TOOLS="$(CURDIR)/bin/grpc:$$python/bin" \
-		TEST_LONG=1 $(PROGRAMS) $(TEST) -tags $(LONG) ./test/manual -run '^TestTranscripts$$/pages/grpc.md'
+	$(PROGRAMS) $(CHANGED) -reads "docs/guides/grpc.md api keys internal/coordinator test/manual tools/grpc-guide.sh" $@ tools/grpc-guide.sh
 
 .PHONY: modules
 modules: ## PyTorch's modules import: the families of torchvision and timm, textbook networks and 200 random ones; no change of a script is lost

@@ -30,6 +30,7 @@
 //
 // Operating a cluster:
 //
+//   - machinename names a worker's machine after its host.
 //   - steptime has the cost model that the estimates of training time share.
 //   - bottleneck diagnoses which resource limits a job's throughput.
 //   - metrics defines the Prometheus metrics.

@@ -143,6 +143,7 @@
 //     The first result wins.
 //   - A worker that responds but makes no progress is replaced (hangs.go).
 //   - A worker that a job gives nothing to compute goes to another job (unused_workers.go).
+//   - A worker that is idle because it was slow is tried again, within a budget (slow_worker_retry.go).
 //   - On a saturated link, a worker does not time out while chunks still arrive,
 //     and all timeouts grow with the measured queueing delay.
 package protocol
