@@ -20,6 +20,7 @@ func TestGarbageIsBounded(t *testing.T) {
 
 func TestCoresFitTheMemory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "off") // so that only the cores change
+	t.Setenv("GOGC", "100")
 	defer runtime.SetDefaultGOMAXPROCS()
 	defer func(before func() int64) { host.Memory = before }(host.Memory)
 	for memory, want := range map[int64]int{1 << 20: 2, 96 << 20: 6, 1 << 30: 16} {
