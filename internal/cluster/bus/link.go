@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"convoy/internal/system/host"
+
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
 )
@@ -259,11 +261,11 @@ func (n *NATS) subscribe(subject string, f func(Message)) (*natsSubscription, er
 	}
 	s := new(natsSubscription)
 	var err error
-	s.linkSubscriptions[0], err = n.subscribeOnLink(n.controlLink, subject, s, f, maxControlMessagesPerSubscriber, maxControlBytesPerSubscriber)
+	s.linkSubscriptions[0], err = n.subscribeOnLink(n.controlLink, subject, s, f, maxControlMessagesPerSubscriber, int(min(maxControlBytesPerSubscriber, host.Memory()/16)))
 	if err != nil {
 		return nil, err
 	}
-	s.linkSubscriptions[1], err = n.subscribeOnLink(n.bulkLink, subject+bulkSubjectSuffix, s, f, maxBulkMessagesPerSubscriber, maxBulkBytesPerSubscriber)
+	s.linkSubscriptions[1], err = n.subscribeOnLink(n.bulkLink, subject+bulkSubjectSuffix, s, f, maxBulkMessagesPerSubscriber, int(min(maxBulkBytesPerSubscriber, host.Memory()/4)))
 	if err != nil {
 		_ = s.linkSubscriptions[0].Unsubscribe() // subscribing fails only on a closed connection, so this error adds nothing
 		return nil, err

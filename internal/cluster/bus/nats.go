@@ -48,6 +48,8 @@ const (
 // These limits bound the received messages that may wait for one subscriber's callback, on the control
 // and the bulk connection. Beyond a limit, nats.go drops messages. Lower limits would lose messages
 // whenever a subscriber falls briefly behind; higher limits let a stuck subscriber use more memory.
+// A process with little memory has lower limits: a quarter of it for bulk messages, and a sixteenth for
+// control messages.
 const (
 	maxControlMessagesPerSubscriber = 1 << 16
 	maxControlBytesPerSubscriber    = 64 << 20

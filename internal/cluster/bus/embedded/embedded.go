@@ -50,6 +50,8 @@ const (
 	// another NATS server is closed. A ping queues behind the route's messages, and sending
 	// maxPendingBytesPerClient takes 215 s at 10 Mbit/s, so a lower limit would close slow but healthy routes.
 	maxUnansweredRoutePings = 8
+	// finalWriteTimeout is how long a stopping server may take to send its queued messages.
+	finalWriteTimeout = time.Second
 )
 
 // Options configures the embedded NATS server that Start runs.
@@ -237,6 +239,14 @@ func (s *restartableServer) Shutdown() {
 }
 
 func (s *restartableServer) stop() {
+	// The library waits for its running writes, and those to a frozen peer take minutes to time out.
+	queues := sendQueuesOf(s.server.Load())
+	abortWrites := time.AfterFunc(finalWriteTimeout, func() {
+		for _, q := range queues {
+			_ = q.socket.Close() // the library may have closed it
+		}
+	})
+	defer abortWrites.Stop()
 	s.server.Load().Shutdown()
 	s.server.Load().WaitForShutdown()
 	if s.authenticator != nil {

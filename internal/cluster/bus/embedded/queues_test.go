@@ -2,9 +2,13 @@ package embedded
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/nats-io/nats.go"
 
 	"convoy/api"
 	"convoy/internal/cluster/bus"
@@ -84,4 +88,25 @@ func TestAFrozenSubscriberIsDisconnectedAndItsQueueIsFreed(t *testing.T) {
 			until(t, "the queue is freed", func() bool { return len(sendQueuesOf(s.server.Load())) == 0 && memory.Usage().UsedBytes == 0 })
 		})
 	}
+}
+
+func TestAFrozenSubscriberDoesNotDelayTheShutdown(t *testing.T) {
+	key := testkeys.New(t).Key(keys.Coordinator, "c1") // with TLS, a write may take longer than a test
+	s := start(t, Options{Keys: key})
+	url, freeze := freezable(t, s.ClientURL())
+	frozen, err := nats.Connect(url, nats.Secure(key.Config(keys.Coordinator)), nats.NoReconnect(), nats.Timeout(testenv.PatienceLimit))
+	must(t, err)
+	defer frozen.Close()
+	_, err = frozen.SubscribeSync("cv.x")
+	must(t, errors.Join(err, frozen.Flush()))
+	freeze()
+	publisher, err := connect(t, s, key, "")
+	must(t, err)
+	for range 32 {
+		must(t, publisher.Publish("cv.x", make([]byte, 1<<20)))
+	}
+	must(t, publisher.FlushTimeout(testenv.PatienceLimit))
+	var stopped atomic.Bool
+	go func() { s.Shutdown(); stopped.Store(true) }()
+	until(t, "the server has stopped", stopped.Load)
 }
