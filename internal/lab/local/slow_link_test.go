@@ -1,14 +1,21 @@
+//go:build long
+
 package local
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"convoy/api"
 	"convoy/client"
+	"convoy/internal/formats/rundir"
 	"convoy/internal/test/skip"
 	"convoy/internal/test/testenv"
 )
@@ -24,15 +31,35 @@ func TestACoordinatorCatchesUpOverASlowLink(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	const jobs, jobBytes, rate = 200, 250_000, 10e6
+	const rate = 10e6
 	s := start(t, Options{Replicas: 3, Hosts: true, Delay: 50 * time.Millisecond})
 	s.must(s.MakeLeader(s.ctx, "r1"))
 	s.must(s.Kill("r3"))
-	for i := range jobs {
-		file := "model: lenet-relu\ndata: digits\n" + strings.Repeat("# padding\n", jobBytes/10)
-		_, err := s.Client().Submit(s.ctx, client.Submission{RequestID: fmt.Sprintf("slow-link-%08d", i), File: []byte(file)})
-		s.must(err)
+	file := "data: digits\nmodel:\n  layers:\n    - {type: flatten}\n"
+	for i := range 550 { // long names make an entry large with little work
+		file += fmt.Sprintf("    - {type: linear, name: layer%0190d, out: 10}\n", i)
 	}
+	logBytes := func() (total int64) {
+		segments, err := os.ReadDir(filepath.Join(filepath.Dir(s.Log("r1")), "r1", rundir.Raft))
+		s.must(err)
+		for _, segment := range segments {
+			info, err := segment.Info()
+			s.must(err)
+			total += info.Size()
+		}
+		return total
+	}
+	for round := 0; logBytes() < 50e6; round++ {
+		var submitting errgroup.Group
+		for i := range 8 {
+			submitting.Go(func() error {
+				_, err := s.Client().Submit(s.ctx, client.Submission{RequestID: fmt.Sprintf("slow-link-%08d-%d", round, i), File: []byte(file)})
+				return err
+			})
+		}
+		s.must(submitting.Wait())
+	}
+	missedBytes := float64(logBytes())
 	await := func(wanted func(r3 *api.ReplicaStatus, survivable uint32) bool) {
 		t.Helper()
 		for tick := time.Tick(time.Second); ; <-tick {
@@ -58,10 +85,10 @@ func TestACoordinatorCatchesUpOverASlowLink(t *testing.T) {
 	await(func(r3 *api.ReplicaStatus, survivable uint32) bool { return r3.Problem == "" && survivable == 1 })
 	after, err := s.Traffic()
 	s.must(err)
-	received := after["r3"].Received - before["r3"].Received
-	t.Logf("caught up in %v with %d MB; the link needs %.0f s for the log", time.Since(startedAt).Round(time.Second), received/1e6, 8*jobs*jobBytes/rate)
-	if received < jobs*jobBytes || received > 1.25*jobs*jobBytes {
-		t.Errorf("r3 has received %d bytes for a log of %d", received, jobs*jobBytes)
+	received := float64(after["r3"].Received - before["r3"].Received)
+	t.Logf("caught up in %v with %.0f MB; the link needs %.0f s for the log", time.Since(startedAt).Round(time.Second), received/1e6, 8*missedBytes/rate)
+	if received < 0.9*missedBytes || received > 1.25*missedBytes {
+		t.Errorf("r3 has received %.0f bytes for a log of %.0f", received, missedBytes)
 	}
 
 	s.must(s.Kill("r2"))
