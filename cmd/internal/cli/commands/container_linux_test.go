@@ -84,7 +84,7 @@ var noOutputs = []string{
 	"--weights-key", "--worker-bin", "RUN|JOB|FILE",
 	"bench cores [FOLDER]", "bench scaling [FOLDER]",
 	"cluster recover --store", "cluster restore FILE", "data import --name", "data import --resize", "data verify DIR", "doctor --store",
-	"job submit [FOLDER|FILE]", "job sweep FILE", "keys add DIR", "keys list DIR", "keys revoke DIR", "token enable DIR", "train [FOLDER]",
+	"job submit [FOLDER|FILE]", "job sweep FILE", "job sweep [FOLDER]", "keys add DIR", "keys list DIR", "keys revoke DIR", "token enable DIR", "train [FOLDER]",
 }
 
 // A new flag or argument that names a path must join one of the two lists above.
