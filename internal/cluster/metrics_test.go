@@ -24,7 +24,7 @@ func TestMetricsPagesShowWhatTheDocsList(t *testing.T) {
 	running := &api.JobStatus{Job: "a", Phase: api.Phase_PHASE_RUNNING, HasTrainLoss: true, HasTest: true, TestMeasured: measured, Validation: &api.Scores{Measured: measured}}
 	replica.RegisterClusterMetrics(func() *metrics.ClusterSnapshot {
 		machine := &api.WorkerStatus{Id: "w1", Drain: &api.Drain{}, Health: &api.WorkerHealth{State: "backed_off"}}
-		return &metrics.ClusterSnapshot{Jobs: []metrics.JobSnapshot{{JobStatus: running}}, Machines: []*api.WorkerStatus{machine}, WebhookEnabled: true}
+		return &metrics.ClusterSnapshot{Jobs: []metrics.JobSnapshot{{JobStatus: running}}, Machines: []*api.WorkerStatus{machine}, WebhookEnabled: true, LagByCoordinator: map[string]time.Duration{"r1": 0}}
 	})
 	text, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"convoy/api"
 	"convoy/keys"
+	"convoy/ps/control"
 )
 
 // These gRPC metadata keys mark calls between coordinators. forwardedToLeaderHeader marks a call that a
@@ -114,6 +116,7 @@ type leaderForwarder struct {
 		NotReadyReason() string
 		ConfirmLeadership(ctx context.Context) error
 		Changed() <-chan struct{}
+		FSM() *control.FSM
 	}
 	getConn           func(address string) (grpc.ClientConnInterface, error)
 	leaderWaitTimeout time.Duration   // how long a call waits for a Raft leader
@@ -135,7 +138,7 @@ func (f *leaderForwarder) interceptUnary(ctx context.Context, req any, info *grp
 		return err
 	}, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		_, out, err := newRequestAndResponse(info.FullMethod)
-		if err != nil {
+		if err = cmp.Or(err, checkLeaderKnowsShorthand(req, f.replica.FSM())); err != nil {
 			return err
 		}
 		reply = out

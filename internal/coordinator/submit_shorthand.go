@@ -13,6 +13,7 @@ import (
 	"convoy/api"
 	"convoy/digest"
 	"convoy/job"
+	"convoy/ps/control"
 )
 
 // This file completes the short requests of programs that do not use package client. They may have no request ID,
@@ -27,6 +28,17 @@ func assignRequestID(req any) {
 	case *api.SubmitSweepRequest:
 		req.RequestId = cmp.Or(req.RequestId, strings.ToLower(rand.Text()))
 	}
+}
+
+// checkLeaderKnowsShorthand refuses to forward a submission with set or base_job while the leader may have the
+// previous release. That leader would ignore both fields, and train another job.
+func checkLeaderKnowsShorthand(req any, fsm *control.FSM) error {
+	submission, _ := req.(*api.SubmitRequest)
+	usesShorthand := len(submission.GetSet()) > 0 || submission.GetBaseJob() != ""
+	if usesShorthand && !fsm.LogVersionAtLeast(control.ShortSubmissionsLogVersion) {
+		return status.Error(codes.FailedPrecondition, "the cluster cannot do this yet: upgrade all coordinators before you use set or base_job")
+	}
+	return nil
 }
 
 // copyBaseJob fills in a request from the job that its field base_job names, if there is one.

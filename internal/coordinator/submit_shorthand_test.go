@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"convoy/api"
+	"convoy/ps/control"
 )
 
 func TestSubmitWithSettingsOnly(t *testing.T) {
@@ -17,6 +18,9 @@ func TestSubmitWithSettingsOnly(t *testing.T) {
 		return reply.GetJob(), err
 	}
 	settings := &api.SubmitRequest{Set: []string{"model=lenet-relu", "data=digits", "epochs=7"}}
+	_, err := submit(settings)
+	wantError(t, err, "upgrade all coordinators") // the leader may not know the field yet
+	c.group.apply(&api.Entry{Body: &api.Entry_ClusterUpgrade{ClusterUpgrade: &api.ClusterUpgrade{Version: control.MaxLogVersion}}})
 	first, errFirst := submit(settings)
 	second, errSecond := submit(settings)
 	if err := errors.Join(errFirst, errSecond); err != nil || first.Job == second.Job {
@@ -36,6 +40,6 @@ func TestSubmitWithSettingsOnly(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	_, err := submit(&api.SubmitRequest{BaseJob: "absent"})
+	_, err = submit(&api.SubmitRequest{BaseJob: "absent"})
 	wantCode(t, err, codes.NotFound)
 }

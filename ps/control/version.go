@@ -53,6 +53,9 @@ const (
 	// which model cards describe the dataset's image files
 	// (api.CardFacts.Files).
 	CardImageFileFactsLogVersion = 8
+	// ShortSubmissionsLogVersion is the first format version of the Raft log whose
+	// releases know the fields set and base_job of api.SubmitRequest.
+	ShortSubmissionsLogVersion = 11
 	// exactDrainsLogVersion is the first format version of the Raft log whose drains
 	// tell apart all host names.
 	exactDrainsLogVersion = 11
