@@ -55,7 +55,7 @@ var templates = sync.OnceValue(func() *template.Template {
 
 		"phase": api.Phase.Name, "loss": text.Loss, "trainLoss": apitext.TrainLoss, "testLoss": apitext.TestLoss,
 		"percent": text.Percent, "rate": text.Rate, "time": text.Local, "short": text.Short,
-		"outcome": apitext.Outcome, "sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
+		"sweepPhase": apitext.SweepPhase, "size": host.Bytes, "join": strings.Join, "meanLoss": ledger.MeanLoss,
 		"count": text.NumberOf, "name": printable.Text, "metric": apitext.Metric, "words": apitext.Words, "heading": heading, "labelled": labelled,
 		"baseline":       apitext.Baseline,
 		"bestFirst":      bestFirst,
@@ -66,7 +66,6 @@ var templates = sync.OnceValue(func() *template.Template {
 		"inService":      apitext.InService,
 		"loading":        runs.Loading,
 		"extracting":     runs.Extracting,
-		"workDone":       new(runs.WorkMeter).Done,
 
 		"ms":     func(seconds float64) string { return fmt.Sprintf("%.1f ms", 1000*seconds) },
 		"wanted": func(share float64) string { return fmt.Sprintf("%.4g %%", 100*share) },
