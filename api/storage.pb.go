@@ -473,7 +473,10 @@ type SetUsage struct {
 	// True for the copy of another data set on which one fold of a cross-validation trains.
 	FoldCopy bool `protobuf:"varint,21,opt,name=fold_copy,json=foldCopy,proto3" json:"fold_copy,omitempty"`
 	// True if the caller may not read the set, and so cannot train on it without uploading it.
-	Unreadable    bool `protobuf:"varint,22,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Unreadable bool `protobuf:"varint,22,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// The manifest of the oldest entry of this name that has the same images and labels, in any splits. It is empty if
+	// the caller may not read the set.
+	Version       string `protobuf:"bytes,23,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -660,6 +663,13 @@ func (x *SetUsage) GetUnreadable() bool {
 		return x.Unreadable
 	}
 	return false
+}
+
+func (x *SetUsage) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // SetChange counts images, whatever their labels and splits.
@@ -1250,7 +1260,7 @@ const file_storage_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12(\n" +
 	"\x10ended_unix_nanos\x18\x04 \x01(\x03R\x0eendedUnixNanos\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x12\n" +
-	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xba\x05\n" +
+	"\x04blob\x18\x06 \x01(\tR\x04blob\"\xd4\x05\n" +
 	"\bSetUsage\x12\x1a\n" +
 	"\bmanifest\x18\x01 \x01(\tR\bmanifest\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1278,7 +1288,8 @@ const file_storage_proto_rawDesc = "" +
 	"\tfold_copy\x18\x15 \x01(\bR\bfoldCopy\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x16 \x01(\bR\n" +
-	"unreadable\";\n" +
+	"unreadable\x12\x18\n" +
+	"\aversion\x18\x17 \x01(\tR\aversion\";\n" +
 	"\tSetChange\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\rR\x05added\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\rR\aremoved\"g\n" +

@@ -32,6 +32,7 @@ type storageService struct {
 	shards                  *shardService
 	jobDiskUsageCache       jobDiskUsageCache
 	datasetVersionDiffCache sync.Map // maps a pair of manifest digests to their *api.SetChange
+	sameVersionCache        sync.Map // maps a pair of manifest digests to the result of isSameVersion
 }
 
 // jobDiskUsage is a job with its size on this coordinator's disk.
@@ -229,6 +230,7 @@ func (s *storageService) Usage(ctx context.Context, req *api.UsageRequest) (*api
 	if req.GetSets() {
 		reply.Count, reply.Blobs, reply.Bytes = uint32(len(v.datasetsByDigest)), v.blobCount, v.totalDatasetBytes
 		reply.Sets = lists.Map(paginateDiskUsage(v.datasetsLargestFirst(), req), func(set datasetDiskUsage) *api.SetUsage { return set.SetUsage })
+		s.fillDatasetVersions(ctx, v)
 		readable := s.datasetReadFilter(ctx)
 		for _, set := range reply.Sets {
 			set.Unreadable = !readable(set.Manifest)

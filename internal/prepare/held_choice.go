@@ -88,20 +88,9 @@ func preferring(sets []*api.SetUsage, isGood func(*api.SetUsage) bool) []*api.Se
 	return sets
 }
 
-// divisionsOf returns s, and the entries that have its images in other splits: those with its name and its number of
-// examples. If two of them have equal splits, their images or labels must differ, so each entry stands for itself.
+// divisionsOf returns s, and the entries that have its images and labels in other splits.
 func (all HeldSets) divisionsOf(s *api.SetUsage) HeldSets {
-	alike := lists.Where(all, func(other *api.SetUsage) bool {
-		return other.Name == s.Name && other.Examples == s.Examples && other.Unlabelled == s.Unlabelled && other.Target == s.Target
-	})
-	seen := map[[3]uint32]bool{}
-	for _, other := range alike {
-		seen[[...]uint32{other.TestExamples, other.Folds, other.ValidationShare}] = true
-	}
-	if len(seen) < len(alike) {
-		return HeldSets{s}
-	}
-	return alike
+	return lists.Where(all, func(other *api.SetUsage) bool { return other == s || s.Version != "" && other.Version == s.Version })
 }
 
 // closestTo returns the division of one data set from which a job gets its splits most directly. Among equals it takes

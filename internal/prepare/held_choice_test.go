@@ -12,16 +12,16 @@ import (
 
 func TestWhichHeldSetANameMeans(t *testing.T) {
 	all := HeldSets(apitext.SortSetsByNameThenNewest([]*api.SetUsage{
-		{Manifest: "plain", Name: "cars", Examples: 100, TestExamples: 10},
-		{Manifest: "folds", Name: "cars", Examples: 100, Folds: 3},
-		{Manifest: "validated", Name: "cars", Examples: 100, TestExamples: 10, ValidationShare: 2000},
+		{Manifest: "plain", Version: "plain", Name: "cars", Examples: 100, TestExamples: 10},
+		{Manifest: "folds", Version: "plain", Name: "cars", Examples: 100, Folds: 3},
+		{Manifest: "validated", Version: "plain", Name: "cars", Examples: 100, TestExamples: 10, ValidationShare: 2000},
 		{Manifest: "bobs", Name: "cars", Examples: 70, TestExamples: 7, Unreadable: true},
 		{Manifest: "fold", Name: "cars-fold-1", Examples: 100, TestExamples: 33, FoldCopy: true},
 		{Manifest: "digits", Name: "digits-val", Examples: 100},
 		{Manifest: "grown", Name: "pets", Examples: 110, Folds: 3},
 		{Manifest: "small", Name: "pets", Examples: 100, TestExamples: 10},
-		{Manifest: "corrected", Name: "rugs", Examples: 100, TestExamples: 10},
-		{Manifest: "first", Name: "rugs", Examples: 100, TestExamples: 10},
+		{Manifest: "corrected", Version: "corrected", Name: "rugs", Examples: 100, Folds: 3},
+		{Manifest: "first", Version: "first", Name: "rugs", Examples: 100, TestExamples: 10},
 		{Manifest: "secret", Name: "toys", Examples: 100, TestExamples: 10, Unreadable: true},
 	}))
 	manifests := func(sets HeldSets) string { return fmt.Sprint(lists.Map(sets, (*api.SetUsage).GetManifest)) }

@@ -3,6 +3,8 @@ package stories
 import (
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -74,5 +76,44 @@ func TestVersionsOfASet(t *testing.T) {
 				t.Errorf("version %d is %v, want the change %v", i, got, want[i])
 			}
 		}
+	}
+}
+
+// labelledByNumber has the images first to end. An image's label is its number modulo 2, unless it is one of swapped.
+type labelledByNumber struct {
+	numbered
+	swapped []int
+}
+
+func (s labelledByNumber) Example(i int, pixels []byte) int {
+	s.numbered.Example(i, pixels)
+	if slices.Contains(s.swapped, s.first+i) {
+		i++
+	}
+	return (s.first + i) % 2
+}
+
+func TestOtherSplitsAreTheSameVersionButOtherLabelsOrImagesAreNot(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1})
+	ctx, _ := testenv.PatientContext(t)
+	upload := func(first, firstTest int, swapped ...int) string {
+		train, test := labelledByNumber{numbered{first, firstTest}, swapped}, labelledByNumber{numbered{firstTest, first + 24}, swapped}
+		set, err := core.Import(data.Manifest{Name: "small", Classes: 10, Channels: 3, Height: 28, Width: 28}, train, test)
+		c.Must(err, "import")
+		sum := set.Manifest.Digest().String()
+		_, err = c.Client.Submit(ctx, client.Submission{RequestID: sum, File: []byte(clustertest.Job(1, 1)), Data: set})
+		c.Must(err, "submit")
+		return sum
+	}
+	original, divided, corrected, replaced := upload(0, 20), upload(0, 16), upload(0, 18, 2, 3), upload(2, 20)
+	usage, err := c.Client.Usage(ctx, &api.UsageRequest{Sets: true})
+	c.Must(err, "list")
+	got := map[string]string{}
+	for _, set := range usage.Sets {
+		got[set.Manifest] = set.Version
+	}
+	if want := map[string]string{original: original, divided: original, corrected: corrected, replaced: replaced}; !maps.Equal(got, want) {
+		t.Errorf("the versions are %v, want %v", got, want)
 	}
 }
