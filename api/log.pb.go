@@ -2689,8 +2689,8 @@ type Drain struct {
 	Reason    string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                         // the operator's words; may be empty
 	By        string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`                                 // the role and the name of the caller who has drained it
 	UnixNanos int64                  `protobuf:"varint,4,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"` // when the machine was drained
-	// The drain applies only to the machine with exactly this name. Release 8 cut and changed host names,
-	// so its drains also apply to each machine that has their name as its former one.
+	// The drain applies only to the machine with exactly this name. If this is false, it also applies to
+	// each machine that has this name as its former_machine.
 	Exact         bool `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -76,6 +76,8 @@ func (s *statusReporter) noResponseReason(m raftnode.Member, resp *api.HeldRespo
 		// Compare the error's text, because gRPC does not preserve the type of
 		// a TLS error.
 		return "has the key of another cluster: " + s.rejoinAdvice()
+	case resp == nil && strings.Contains(reason, context.DeadlineExceeded.Error()):
+		return "does not answer in time: check whether it is frozen, switched off or cut off, and if it is lost " + ifLost
 	case resp == nil:
 		return fmt.Sprintf("does not answer (%s): start it, or if it is lost %s", reason, ifLost)
 	case resp.Replica != m.ID:

@@ -23,7 +23,8 @@ func TestNamesOfMachines(t *testing.T) {
 			{Id: "right", Machine: "right", Host: "twin"},
 			{Id: "pc1-1-abcd", Machine: "pc1", Host: "pc2", Threads: 1},
 			{Id: "pc1-pc1-1-abcd", Machine: "pc1-pc1", Host: "pc1", Threads: 1},
-			{Id: "r1-worker", Machine: "r1-worker"},
+			{Id: "r1-worker", Machine: "r1-worker", Host: "vm"},
+			{Id: "vm-1-abcd", Machine: "vm", Host: "vm"},
 			{Id: "big_box_2-1-abcd", Machine: "big_box_2", Host: "big-box.b.org"},
 		},
 	}}
@@ -36,6 +37,7 @@ func TestNamesOfMachines(t *testing.T) {
 		"node7.a.org": a.Machine, "NODE7.B.ORG.": b.Machine, a.Machine: a.Machine, b.Id: b.Machine, "node7-a-org": a.Machine,
 		"gpu.lab": dotted.Machine, "gpu-lab": "gpu-lab", "node9": only.Machine, "twin": "left right", "left": "left",
 		"pc2": "pc1", "pc1-1-abcd": "pc1", "r1": "r1-worker", "big-box.b.org": "big_box_2", "off.lab.org": off,
+		"vm": "r1-worker vm", "vm-1-abcd": "vm",
 	} {
 		if got, err := f.find(name); strings.Join(got, " ") != want || err != nil {
 			t.Errorf("%s means %v, want %s: %v", name, got, want, err)

@@ -52,7 +52,7 @@ gets no job until its next trial, and is then "on trial".`,
 
 // PrintCluster prints the tables of `cluster status`.
 func PrintCluster(w io.Writer, s *api.ClusterStatus) error {
-	leader := cmp.Or(s.GetLeader(), "none: a majority of the coordinators must run and reach each other")
+	leader := cmp.Or(s.GetLeader(), "none")
 	out := cli.Printer{To: w}
 	out.Printf("cluster %s, leader %s, term %d\n", s.GetCluster(), leader, s.GetTerm())
 	if tolerance := apitext.FaultTolerance(s); tolerance != "" {
