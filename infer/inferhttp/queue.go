@@ -142,7 +142,6 @@ func (h *Handler) prepare(m *served, t *ticket) bool {
 	t.thresholded, t.marks, t.temperature = m.about.Thresholds != nil, m.about.MaxDistance > 0, measure.Temperature(m.about.Temperature)
 	scratch := scratches.Get().(*bytes.Buffer)
 	defer scratches.Put(scratch)
-	defer t.body.release()
 	scratch.Reset()
 	scratch.Grow(t.body.size + bytes.MinRead)
 	err := catching(func() error {
@@ -160,6 +159,7 @@ func (h *Handler) prepare(m *served, t *ticket) bool {
 		}
 		return err
 	})
+	t.body.release()
 	if err != nil || t.explain {
 		h.finish(t, err)
 		return false

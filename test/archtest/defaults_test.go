@@ -30,6 +30,7 @@ var writesJobs = map[string]string{
 	"train/loop.go:StopAfter":                       "records the end of a script's loop",
 	"internal/coordinator/rate_changes.go:Schedule": "gives a job that exists the rates of its script's loop",
 	"internal/prepare/data_named.go":                "describes how to read a set for an evaluation, in a file that is never trained",
+	"internal/prepare/form.go:Weights":              "drops the record of an earlier job's weights, if a visitor has edited its file to name others",
 	"internal/prepare/untrained.go:Weights":         "asks which recipe a run's job file had before its weights were loaded",
 	"internal/prepare/resolve/plan.go:MaxSteps":     "searches the plan of the whole job, which its trial gets too",
 	"weights/network.go":                            "describes a network for inference, in a file that is never trained",
