@@ -89,7 +89,8 @@ func (m *WorkMeter) WithFolds(s *api.JobStatus, folds []*api.JobStatus, count in
 		seconds, work = tookSeconds, tookWork
 	}
 	if work > 0 && (training > 0 || p.Current.GetPhase().Running()) {
-		left := max(longest, (total-done)*seconds/work/float64(max(1, training)))
+		secondsOneAtATime := (total - done) * seconds / work
+		left := max(longest, secondsOneAtATime/float64(max(1, training)))
 		p.Left = time.Duration(left * float64(time.Second))
 	}
 	return p
