@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,8 +51,9 @@ func dialWith(t *testing.T, url string, o bus.Options) *bus.NATS {
 // crosses publishes from one server's client until the other's has received.
 func crosses(t *testing.T, from, to *bus.NATS) {
 	t.Helper()
-	got := make(chan struct{}, 1<<10)
-	stop, err := to.Subscribe("cv.x", func(bus.Message) { got <- struct{}{} })
+	got := make(chan struct{})
+	arrived := sync.OnceFunc(func() { close(got) })
+	stop, err := to.Subscribe("cv.x", func(bus.Message) { arrived() })
 	if err != nil {
 		t.Fatal(err)
 	}

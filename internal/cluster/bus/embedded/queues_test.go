@@ -47,7 +47,11 @@ func TestAFrozenSubscriberIsDisconnectedAndItsQueueIsFreed(t *testing.T) {
 		url, freeze := freezable(t, s.ClusterURL())
 		far := dialWith(t, start(t, Options{Name: "b", ClusterName: "c", Keys: o.TLSKeys, Routes: []string{url}}).ClientURL(), o)
 		subscribeAndIgnore(t, far)
-		crosses(t, dialWith(t, s.ClientURL(), o), far)
+		// Probing with messages would leave some of them in the queues that this test measures.
+		account := s.server.Load().GlobalAccount()
+		until(t, "the subscription has crossed the route", func() bool {
+			return account.SubscriptionInterest("cv.x.bulk") || account.SubscriptionInterest("cv.x.coordinator.c1.bulk")
+		})
 		freeze()
 	}
 	relayed := func(t *testing.T, s *restartableServer, _ bus.Options) {
