@@ -47,7 +47,7 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 		ofJob("test_loss", done.Job, done.TestLoss), ofJob("test_accuracy", done.Job, done.TestAccuracy),
 		ofJob("validation_loss", done.Job, done.GetValidation().GetLoss()), ofJob("validation_accuracy", done.Job, done.GetValidation().GetAccuracy()))
 	var seen history
-	seen.scrape(c)
+	seen.scrape(c, 1)
 
 	// No scrape sees this job before its leader is killed.
 	failed := c.WaitEnd(submit(strings.Replace(clustertest.Job(2, 2), "0.05", "1e30", 1))).Job
@@ -65,10 +65,11 @@ func TestStalledAndFailedJobsAlert(t *testing.T) {
 	c.StopWorker("w1")
 	submit(clustertest.Job(1, 5))
 	shows(c, ofJob("workers", stalled, 0), `jobs{phase="queued"} 1`)
-	seen.scrape(c)
+	seen.scrape(c, 0)
 
 	seen.check(t, append(dashboardQueries(t, "29m"), firing("14m"), firing("29m",
 		fmt.Sprintf(`{alertname="ConvoyJobStalled", job_id=%q}`, stalled),
 		fmt.Sprintf(`{alertname="ConvoyJobFailed", job_id=%q}`, failed),
-		fmt.Sprintf(`{alertname="ConvoyCoordinatorDown", instance=%q}`, killed))))
+		fmt.Sprintf(`{alertname="ConvoyCoordinatorDown", instance=%q}`, killed),
+		`{alertname="ConvoyCoordinatorLags"}`, `{alertname="ConvoyNoSpareCoordinator"}`)))
 }

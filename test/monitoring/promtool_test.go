@@ -54,12 +54,14 @@ type history struct {
 
 var sample = regexp.MustCompile(`(?m)^(convoy_\w+|up)(?:\{(.*)\})? (\S+)$`)
 
-// scrape passes over elections, because a moment stands for so long.
-func (h *history) scrape(c *clustertest.Cluster) {
-	c.Eventually("scrape in which exactly one coordinator shows the jobs", func(context.Context) bool {
+// scrape waits until the cluster has settled, because a moment stands for so long: one coordinator leads,
+// and it knows which of the others keep up with its log.
+func (h *history) scrape(c *clustertest.Cluster, survivableFailures int) {
+	settled := fmt.Sprintf("convoy_survivable_failures %d", survivableFailures)
+	c.Eventually("scrape in which exactly one coordinator shows the jobs and "+settled, func(context.Context) bool {
 		pages, values := scrapeAll(c)
 		all := strings.Join(pages, "")
-		if strings.Count(all, "# TYPE convoy_job_step ") != 1 || !strings.Contains(all, "\nconvoy_leader 1\n") {
+		if strings.Count(all, "# TYPE convoy_job_step ") != 1 || !strings.Contains(all, "\nconvoy_leader 1\n") || !strings.Contains(all, "\n"+settled+"\n") {
 			return false
 		}
 		h.pages, h.scrapes = append(h.pages, pages...), append(h.scrapes, values)
