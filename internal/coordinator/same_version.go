@@ -58,18 +58,26 @@ func (s *storageService) isSameVersion(ctx context.Context, manifestA, manifestB
 
 // datasetContent is what a dataset contains, whatever its splits.
 type datasetContent struct {
-	manifest core.Manifest
-	// labelsByImage has the sorted labels of each image's copies, by the image's digest.
-	labelsByImage map[digest.Sum][]int
-	countByLabel  map[int]int
+	manifest        core.Manifest
+	copiesByExample map[labelledImage]int
 }
 
-func (s *shardService) readDatasetContent(ctx context.Context, manifest string) (datasetContent, error) {
-	c := datasetContent{labelsByImage: map[digest.Sum][]int{}, countByLabel: map[int]int{}}
-	sum, err := digest.Parse(manifest)
-	if err == nil {
-		c.manifest, err = s.store.Manifest(sum)
+type labelledImage struct {
+	imageHash uint64
+	label     int
+}
+
+func (s *shardService) storedManifest(manifestDigest string) (core.Manifest, error) {
+	sum, err := digest.Parse(manifestDigest)
+	if err != nil {
+		return core.Manifest{}, err
 	}
+	return s.store.Manifest(sum)
+}
+
+func (s *shardService) readDatasetContent(ctx context.Context, manifestDigest string) (datasetContent, error) {
+	m, err := s.storedManifest(manifestDigest)
+	c := datasetContent{m, map[labelledImage]int{}}
 	if err != nil {
 		return c, err
 	}
@@ -82,9 +90,7 @@ func (s *shardService) readDatasetContent(ctx context.Context, manifest string) 
 			return c, err
 		}
 		for _, e := range examples {
-			c.labelsByImage[e.Sum] = append(c.labelsByImage[e.Sum], e.Label)
-			slices.Sort(c.labelsByImage[e.Sum])
-			c.countByLabel[e.Label]++
+			c.copiesByExample[labelledImage{e.ImageHash, e.Label}]++
 		}
 	}
 	return c, nil
@@ -97,24 +103,6 @@ func (c datasetContent) meaningOfLabels() []any {
 	return []any{m.Target, m.ClassNames, m.LabelSets, lists.Map(numbers, core.Shard.Digest)}
 }
 
-// fittedImages counts the held-out photos that are stored fitted to a network's input. The same photo has
-// other bytes in a dataset that trains on it.
-func (c datasetContent) fittedImages() int {
-	if c.manifest.Fitted == "" {
-		return 0
-	}
-	return c.manifest.Val + c.manifest.Test
-}
-
 func (c datasetContent) matches(other datasetContent) bool {
-	unmatched := 0
-	for image, labels := range c.labelsByImage {
-		if otherLabels, isInBoth := other.labelsByImage[image]; !isInBoth {
-			unmatched++
-		} else if !slices.Equal(labels, otherLabels) {
-			return false
-		}
-	}
-	return unmatched <= c.fittedImages()+other.fittedImages() &&
-		maps.Equal(c.countByLabel, other.countByLabel) && reflect.DeepEqual(c.meaningOfLabels(), other.meaningOfLabels())
+	return maps.Equal(c.copiesByExample, other.copiesByExample) && reflect.DeepEqual(c.meaningOfLabels(), other.meaningOfLabels())
 }

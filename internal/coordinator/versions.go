@@ -5,10 +5,8 @@ import (
 	"time"
 
 	"convoy/api"
-	"convoy/digest"
 	"convoy/internal/apitext"
 	"convoy/internal/data/core"
-	"convoy/internal/lists"
 )
 
 // linkDatasetVersions sets each dataset's Previous field to its previous version: the dataset of the
@@ -67,29 +65,22 @@ func (s *storageService) fillDatasetVersionDiffs(ctx context.Context, datasets [
 	}
 }
 
-// diffDatasets counts the images that were added and removed between two datasets. It returns nil if it
-// cannot read all their shards.
+// diffDatasets counts the images that were added and removed between two datasets. It returns nil unless
+// this coordinator stores all their shards, because the counts are not worth a download from S3.
 func (s *shardService) diffDatasets(ctx context.Context, before, after string) *api.SetChange {
-	surplus := map[uint64]int32{} // for each image hash, its count in after minus its count in before
-	count := func(manifest string, sign int32) bool {
-		sum, err := digest.Parse(manifest)
-		m, missing := s.store.Manifest(sum)
-		if err != nil || missing != nil {
-			return false
-		}
-		m.Shards = lists.Where(m.Shards, func(s core.Shard) bool { return s.Split != core.NumbersSplit && s.Split != core.DrawsSplit })
-		unseen := len(m.Shards)
-		err = s.listImageHashes(ctx, []core.Manifest{m}, func(list *api.ShardImages) error {
-			for _, hash := range list.Hashes {
-				surplus[hash] += sign
-			}
-			unseen--
+	surplus := map[uint64]int{} // for each image hash, its count in after minus its count in before
+	for manifest, sign := range map[string]int{before: -1, after: 1} {
+		m, err := s.storedManifest(manifest)
+		if err != nil || ctx.Err() != nil || len(s.store.Lacking(m)) > 0 {
 			return nil
-		})
-		return err == nil && unseen == 0
-	}
-	if !count(before, -1) || !count(after, 1) {
-		return nil
+		}
+		content, err := s.readDatasetContent(ctx, manifest)
+		if err != nil {
+			return nil
+		}
+		for example, copies := range content.copiesByExample {
+			surplus[example.imageHash] += sign * copies
+		}
 	}
 	change := &api.SetChange{}
 	for _, n := range surplus {

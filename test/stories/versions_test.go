@@ -2,8 +2,10 @@ package stories
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -13,7 +15,9 @@ import (
 	"convoy/client"
 	"convoy/data"
 	"convoy/internal/data/core"
+	"convoy/internal/test/datafiles"
 	"convoy/internal/test/testenv"
+	"convoy/job"
 	"convoy/keys"
 	"convoy/test/clustertest"
 )
@@ -115,5 +119,51 @@ func TestOtherSplitsAreTheSameVersionButOtherLabelsOrImagesAreNot(t *testing.T) 
 	}
 	if want := map[string]string{original: original, divided: original, corrected: corrected, replaced: replaced}; !maps.Equal(got, want) {
 		t.Errorf("the versions are %v, want %v", got, want)
+	}
+}
+
+// A held-out photo is also stored as fitted to the network's input, so its bytes depend on its split.
+func TestPhotosAreComparedWhateverTheirSplit(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Replicas: 1})
+	ctx, _ := testenv.PatientContext(t)
+	// upload stores the photos 0 to 23, of which the last ones are the test split. It replaces photos by others.
+	upload := func(firstTest int, replacements map[int]int) string {
+		files := map[string][]byte{}
+		for i := range 24 {
+			split, seed := "train", i
+			if i >= firstTest {
+				split = "test"
+			}
+			if other, isReplaced := replacements[i]; isReplaced {
+				seed = other
+			}
+			pixels := make([]byte, 3*90*120)
+			_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(pixels)
+			files[fmt.Sprintf("%s/%c/%d.ppm", split, 'a'+i%2, i)] = append([]byte("P6 120 90 255\n"), pixels...)
+		}
+		set, err := data.OpenWith(ctx, "small", datafiles.Write(t, files), data.Options{KeepAspect: true, FitHeight: 28, FitWidth: 28, FitFor: job.Input{Fit: job.FitCrop}})
+		c.Must(err, "open")
+		if set.Manifest.Fitted == "" {
+			t.Fatal("the test photos are not fitted")
+		}
+		c.Submit("model: {layers: [{type: flatten}, {type: linear, out: 2}]}\ndata: {name: small, dir: .}\ninput: {resize: 28, fit: crop}\nepochs: 1\n", set)
+		return set.Manifest.Digest().String()
+	}
+	original, divided := upload(20, nil), upload(16, nil)
+	replaced, swapped := upload(20, map[int]int{0: 100}), upload(20, map[int]int{0: 100, 22: 23, 23: 22})
+	usage, err := c.Client.Usage(ctx, &api.UsageRequest{Sets: true, Compare: true})
+	c.Must(err, "list")
+	type listed struct {
+		version        string
+		added, removed uint32
+	}
+	got := map[string]listed{}
+	for _, set := range usage.Sets {
+		got[set.Manifest] = listed{set.Version, set.Change.GetAdded(), set.Change.GetRemoved()}
+	}
+	want := map[string]listed{original: {version: original}, divided: {version: original}, replaced: {replaced, 1, 1}, swapped: {version: swapped}}
+	if !maps.Equal(got, want) {
+		t.Errorf("the sets are %v, want %v", got, want)
 	}
 }

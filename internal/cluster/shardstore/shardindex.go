@@ -23,17 +23,19 @@ import (
 //
 //	uint32    offset, size, label
 //	32 bytes  SHA-256 of the stored image
+//	uint64    hash of the image without its fitted form
 //	uint32    CRC-32C of the shard's digest, the example's number and the rest of the record
 //
 // Begin with Index.LookupExamples. The tests are in the parent folder:
 //
 //	go test ./internal/cluster -run TestShardIndex
 
-// These constants give the byte offsets of the image digest and of the CRC within an index record, and the
-// size of a record.
+// These constants give the byte offsets of the image's digest, its hash and the CRC within an index record,
+// and the size of a record.
 const (
 	recordImageDigestOffset = 3 * 4
-	recordChecksumOffset    = recordImageDigestOffset + len(digest.Sum{})
+	recordImageHashOffset   = recordImageDigestOffset + len(digest.Sum{})
+	recordChecksumOffset    = recordImageHashOffset + 8
 	recordBytes             = recordChecksumOffset + 4
 )
 
@@ -81,7 +83,7 @@ func (x *Index) WriteIndexFile(shard digest.Sum, content []byte) ([]core.StoredE
 		for _, v := range []int{e.Offset, e.Size, e.Label} {
 			file = binary.LittleEndian.AppendUint32(file, uint32(v))
 		}
-		file = append(file, e.Sum[:]...)
+		file = binary.LittleEndian.AppendUint64(append(file, e.Sum[:]...), e.ImageHash)
 		file = binary.LittleEndian.AppendUint32(file, recordChecksum(shard, i, file[i*recordBytes:]))
 	}
 	if os.MkdirAll(x.dir, 0o755) == nil {
@@ -163,7 +165,10 @@ func (x *Index) readRecords(shard digest.Sum, indices []int) (found []core.Store
 			if uint32(number(recordChecksumOffset)) != recordChecksum(shard, i, record) {
 				return nil, false
 			}
-			found = append(found, core.StoredExample{Offset: number(0), Size: number(4), Label: number(8), Sum: digest.Sum(record[recordImageDigestOffset:])})
+			found = append(found, core.StoredExample{
+				Offset: number(0), Size: number(4), Label: number(8),
+				Sum: digest.Sum(record[recordImageDigestOffset:]), ImageHash: binary.LittleEndian.Uint64(record[recordImageHashOffset:]),
+			})
 		}
 		indices = indices[n:]
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A StoredExample is the place of an example's image in its shard (Offset and Size, in bytes), its
-// Label, and the SHA-256 of that image (Sum). The same image has the same Sum in every set.
+// Label, the SHA-256 of those bytes (Sum), and a hash that the image has in every split (ImageHash).
 type StoredExample = shard.Example
 
 // ExamplesIn lists the examples in the bytes of a shard, whose digest the caller has checked.

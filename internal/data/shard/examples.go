@@ -7,6 +7,7 @@ import (
 
 	"convoy/digest"
 	"convoy/internal/data/dataset"
+	"convoy/internal/data/photo"
 )
 
 // An Example is the offset, label and digest of one example of a shard.
@@ -14,6 +15,9 @@ type Example struct {
 	Offset, Size int // of its stored image in the shard, in bytes
 	Label        int
 	Sum          digest.Sum // of its stored image
+	// ImageHash is the same in whichever split the image is. Unlike Sum, it leaves out the fitted form that
+	// is stored with a held-out photo.
+	ImageHash uint64
 }
 
 var errNoShard = errors.New("it is not a shard")
@@ -30,7 +34,11 @@ func Examples(content []byte) ([]Example, error) {
 		if first >= end || end > len(content) {
 			return nil, errNoShard
 		}
-		all[i] = Example{first, end - first, s.Label(i), digest.Of(content[first:end])}
+		image := content[first:end]
+		if f.Side > 0 {
+			image, _ = photo.Parts(image)
+		}
+		all[i] = Example{first, end - first, s.Label(i), digest.Of(content[first:end]), digest.Bytes(image)}
 	}
 	return all, nil
 }
