@@ -34,7 +34,8 @@ func (f machineFinder) find(name string) ([]string, error) {
 		return nil, err
 	}
 	isCoordinator := slices.ContainsFunc(f.cluster.GetReplicas(), func(r *api.ReplicaStatus) bool { return r.Id == name })
-	// If a machine is named after its host, the name means the host's other workers too, so that the host may be switched off.
+	// A name can be both a machine's and its host's. It then means all workers on that host, because an operator who
+	// drains a host expects to be able to switch it off.
 	isHost := slices.ContainsFunc(f.cluster.GetWorkers(), func(w *api.WorkerStatus) bool { return apitext.MachineOf(w) == name && hostOf(w) == host })
 	for _, matches := range []func(w *api.WorkerStatus) bool{
 		func(w *api.WorkerStatus) bool { return isHost && hostOf(w) == host },

@@ -46,12 +46,17 @@ func (s *storageService) isSameVersion(ctx context.Context, manifestA, manifestB
 	if same, isKnown := s.sameVersionCache.Load(pair); isKnown {
 		return same.(bool)
 	}
-	a, errA := s.shards.readDatasetContent(ctx, manifestA)
-	b, errB := s.shards.readDatasetContent(ctx, manifestB)
-	if errA != nil || errB != nil {
-		return false
+	var contents [2]datasetContent
+	for i, manifestDigest := range pair {
+		m, err := s.shards.storedManifest(manifestDigest)
+		if err == nil {
+			contents[i], err = s.shards.readDatasetContent(ctx, m)
+		}
+		if err != nil {
+			return false
+		}
 	}
-	same := a.matches(b)
+	same := contents[0].matches(contents[1])
 	s.sameVersionCache.Store(pair, same)
 	return same
 }
@@ -75,13 +80,9 @@ func (s *shardService) storedManifest(manifestDigest string) (core.Manifest, err
 	return s.store.Manifest(sum)
 }
 
-func (s *shardService) readDatasetContent(ctx context.Context, manifestDigest string) (datasetContent, error) {
-	m, err := s.storedManifest(manifestDigest)
+func (s *shardService) readDatasetContent(ctx context.Context, m core.Manifest) (datasetContent, error) {
 	c := datasetContent{m, map[labelledImage]int{}}
-	if err != nil {
-		return c, err
-	}
-	for _, shard := range c.manifest.Shards {
+	for _, shard := range m.Shards {
 		if shard.Split == core.NumbersSplit || shard.Split == core.DrawsSplit {
 			continue
 		}

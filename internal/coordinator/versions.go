@@ -74,7 +74,7 @@ func (s *shardService) diffDatasets(ctx context.Context, before, after string) *
 		if err != nil || ctx.Err() != nil || len(s.store.Lacking(m)) > 0 {
 			return nil
 		}
-		content, err := s.readDatasetContent(ctx, manifest)
+		content, err := s.readDatasetContent(ctx, m)
 		if err != nil {
 			return nil
 		}

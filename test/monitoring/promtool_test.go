@@ -54,8 +54,8 @@ type history struct {
 
 var sample = regexp.MustCompile(`(?m)^(convoy_\w+|up)(?:\{(.*)\})? (\S+)$`)
 
-// scrape waits until the cluster has settled, because a moment stands for so long: one coordinator leads,
-// and it knows which of the others keep up with its log.
+// scrape records the metrics of all processes. The alerts see each scrape for a quarter of an hour, so it first
+// waits for a steady state: one coordinator leads, and it knows which of the others keep up with its log.
 func (h *history) scrape(c *clustertest.Cluster, survivableFailures int) {
 	settled := fmt.Sprintf("convoy_survivable_failures %d", survivableFailures)
 	c.Eventually("scrape in which exactly one coordinator shows the jobs and "+settled, func(context.Context) bool {

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"convoy/internal/system/host"
-
 	"github.com/nats-io/nats.go"
 	"go.uber.org/zap"
+
+	"convoy/internal/system/host"
 )
 
 // natsLink is one of a NATS transport's two client connections, together with a send queue and the

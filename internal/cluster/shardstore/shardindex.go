@@ -23,7 +23,7 @@ import (
 //
 //	uint32    offset, size, label
 //	32 bytes  SHA-256 of the stored image
-//	uint64    hash of the image without its fitted form
+//	uint64    hash that identifies the image in every split (core.StoredExample.ImageHash)
 //	uint32    CRC-32C of the shard's digest, the example's number and the rest of the record
 //
 // Begin with Index.LookupExamples. The tests are in the parent folder:

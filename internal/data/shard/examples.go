@@ -15,8 +15,8 @@ type Example struct {
 	Offset, Size int // of its stored image in the shard, in bytes
 	Label        int
 	Sum          digest.Sum // of its stored image
-	// ImageHash is the same in whichever split the image is. Unlike Sum, it leaves out the fitted form that
-	// is stored with a held-out photo.
+	// ImageHash identifies the image in every split. A validation or test photo may be stored together with a
+	// copy that is resized to the network's input. Sum covers that copy, and ImageHash does not.
 	ImageHash uint64
 }
 

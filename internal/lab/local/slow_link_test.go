@@ -4,6 +4,7 @@ package local
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -62,12 +63,17 @@ func TestACoordinatorCatchesUpOverASlowLink(t *testing.T) {
 	missedBytes := float64(logBytes())
 	await := func(wanted func(r3 *api.ReplicaStatus, survivable uint32) bool) {
 		t.Helper()
+		fewestMissing := uint64(math.MaxUint64)
 		for tick := time.Tick(time.Second); ; <-tick {
 			c, err := s.Client().Cluster(s.ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
 			r3 := c.Replicas[slices.IndexFunc(c.Replicas, func(r *api.ReplicaStatus) bool { return r.Id == "r3" })]
+			if r3.MissingEntries > 0 && r3.MissingEntries < fewestMissing { // a busy machine may take long, but must advance
+				fewestMissing = r3.MissingEntries
+				s.moved()
+			}
 			if c.SurvivableFailures != nil && wanted(r3, c.GetSurvivableFailures()) {
 				return
 			}
