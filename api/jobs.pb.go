@@ -694,9 +694,12 @@ func (x *LogLine) GetEnding() *Ending {
 
 // Piece is a part of a file. The pieces of a stream, in their order, are the whole file.
 type Piece struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`                             // at most 1 MiB
-	FileBytes     int64                  `protobuf:"varint,2,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the whole file; 0 if unknown
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Data      []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`                             // at most 1 MiB
+	FileBytes int64                  `protobuf:"varint,2,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the whole file; 0 if unknown
+	// Only in the first piece of Jobs.Model: the job's status when the download began. A running job may by then have
+	// a newer checkpoint than an earlier status names.
+	Status        *JobStatus `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -743,6 +746,13 @@ func (x *Piece) GetFileBytes() int64 {
 		return x.FileBytes
 	}
 	return 0
+}
+
+func (x *Piece) GetStatus() *JobStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
 }
 
 // RowsRequest asks for a job's ledger.
@@ -3360,11 +3370,12 @@ const file_jobs_proto_rawDesc = "" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12)\n" +
-	"\x06ending\x18\x04 \x01(\v2\x11.convoy.v1.EndingR\x06ending\":\n" +
+	"\x06ending\x18\x04 \x01(\v2\x11.convoy.v1.EndingR\x06ending\"h\n" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1d\n" +
 	"\n" +
-	"file_bytes\x18\x02 \x01(\x03R\tfileBytes\"3\n" +
+	"file_bytes\x18\x02 \x01(\x03R\tfileBytes\x12,\n" +
+	"\x06status\x18\x03 \x01(\v2\x14.convoy.v1.JobStatusR\x06status\"3\n" +
 	"\vRowsRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\"\x10\n" +
@@ -3758,107 +3769,108 @@ var file_jobs_proto_depIdxs = []int32{
 	4,  // 3: convoy.v1.ListRequest.query:type_name -> convoy.v1.JobQuery
 	21, // 4: convoy.v1.ListResponse.jobs:type_name -> convoy.v1.JobStatus
 	45, // 5: convoy.v1.LogLine.ending:type_name -> convoy.v1.Ending
-	17, // 6: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
-	19, // 7: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
-	18, // 8: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
-	46, // 9: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
-	47, // 10: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
-	20, // 11: convoy.v1.WorkerStatus.health:type_name -> convoy.v1.WorkerHealth
-	48, // 12: convoy.v1.WorkerStatus.drain:type_name -> convoy.v1.Drain
-	49, // 13: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
-	40, // 14: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
-	50, // 15: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
-	51, // 16: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
-	52, // 17: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
-	53, // 18: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
-	54, // 19: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
-	41, // 20: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
-	44, // 21: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
-	55, // 22: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
-	56, // 23: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
-	57, // 24: convoy.v1.JobStatus.cross_validation:type_name -> convoy.v1.CrossValidation
-	27, // 25: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
-	27, // 26: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
-	42, // 27: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
-	0,  // 28: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
-	18, // 29: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
-	27, // 30: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
-	43, // 31: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
-	58, // 32: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
-	58, // 33: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
-	1,  // 34: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
-	3,  // 35: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
-	6,  // 36: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
-	6,  // 37: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
-	8,  // 38: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
-	6,  // 39: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
-	7,  // 40: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
-	7,  // 41: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
-	6,  // 42: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
-	11, // 43: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
-	12, // 44: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
-	14, // 45: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
-	15, // 46: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
-	16, // 47: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
-	22, // 48: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
-	24, // 49: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
-	59, // 50: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
-	60, // 51: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
-	61, // 52: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
-	61, // 53: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
-	62, // 54: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
-	61, // 55: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
-	26, // 56: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
-	30, // 57: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
-	32, // 58: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
-	63, // 59: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
-	11, // 60: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
-	6,  // 61: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
-	29, // 62: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
-	35, // 63: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
-	37, // 64: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
-	39, // 65: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
-	24, // 66: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
-	22, // 67: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
-	2,  // 68: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
-	5,  // 69: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
-	21, // 70: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
-	21, // 71: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
-	9,  // 72: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
-	21, // 73: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
-	21, // 74: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
-	21, // 75: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
-	10, // 76: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
-	64, // 77: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
-	13, // 78: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
-	13, // 79: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 80: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
-	13, // 81: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
-	23, // 82: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
-	25, // 83: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
-	21, // 84: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
-	65, // 85: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
-	65, // 86: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
-	65, // 87: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
-	66, // 88: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
-	65, // 89: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
-	28, // 90: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
-	31, // 91: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
-	33, // 92: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
-	34, // 93: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
-	64, // 94: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
-	9,  // 95: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
-	10, // 96: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
-	36, // 97: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
-	38, // 98: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
-	25, // 99: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
-	25, // 100: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
-	23, // 101: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
-	68, // [68:102] is the sub-list for method output_type
-	34, // [34:68] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	21, // 6: convoy.v1.Piece.status:type_name -> convoy.v1.JobStatus
+	17, // 7: convoy.v1.ClusterStatus.replicas:type_name -> convoy.v1.ReplicaStatus
+	19, // 8: convoy.v1.ClusterStatus.workers:type_name -> convoy.v1.WorkerStatus
+	18, // 9: convoy.v1.ReplicaStatus.page:type_name -> convoy.v1.WebPage
+	46, // 10: convoy.v1.WorkerStatus.ranges:type_name -> convoy.v1.Block
+	47, // 11: convoy.v1.WorkerStatus.loading:type_name -> convoy.v1.Loading
+	20, // 12: convoy.v1.WorkerStatus.health:type_name -> convoy.v1.WorkerHealth
+	48, // 13: convoy.v1.WorkerStatus.drain:type_name -> convoy.v1.Drain
+	49, // 14: convoy.v1.JobStatus.phase:type_name -> convoy.v1.Phase
+	40, // 15: convoy.v1.JobStatus.workers_used:type_name -> convoy.v1.JobStatus.WorkersUsedEntry
+	50, // 16: convoy.v1.JobStatus.best:type_name -> convoy.v1.Evaluated
+	51, // 17: convoy.v1.JobStatus.timing:type_name -> convoy.v1.Timing
+	52, // 18: convoy.v1.JobStatus.cause:type_name -> convoy.v1.Cause
+	53, // 19: convoy.v1.JobStatus.validation:type_name -> convoy.v1.Scores
+	54, // 20: convoy.v1.JobStatus.test_measured:type_name -> convoy.v1.Measured
+	41, // 21: convoy.v1.JobStatus.class_names:type_name -> convoy.v1.JobStatus.ClassNamesEntry
+	44, // 22: convoy.v1.JobStatus.copies:type_name -> convoy.v1.Copies
+	55, // 23: convoy.v1.JobStatus.course:type_name -> convoy.v1.Course
+	56, // 24: convoy.v1.JobStatus.extraction:type_name -> convoy.v1.Extraction
+	57, // 25: convoy.v1.JobStatus.cross_validation:type_name -> convoy.v1.CrossValidation
+	27, // 26: convoy.v1.HeldRequest.from:type_name -> convoy.v1.Member
+	27, // 27: convoy.v1.HeldResponse.members:type_name -> convoy.v1.Member
+	42, // 28: convoy.v1.HeldResponse.steps:type_name -> convoy.v1.HeldResponse.StepsEntry
+	0,  // 29: convoy.v1.HeldResponse.log_state:type_name -> convoy.v1.LogState
+	18, // 30: convoy.v1.HeldResponse.page:type_name -> convoy.v1.WebPage
+	27, // 31: convoy.v1.HeldResponse.self:type_name -> convoy.v1.Member
+	43, // 32: convoy.v1.HeldResponse.unreached_ms:type_name -> convoy.v1.HeldResponse.UnreachedMsEntry
+	58, // 33: convoy.v1.GradientPiece.row:type_name -> convoy.v1.StepRow
+	58, // 34: convoy.v1.StatePiece.rows:type_name -> convoy.v1.StepRow
+	1,  // 35: convoy.v1.Jobs.Submit:input_type -> convoy.v1.SubmitRequest
+	3,  // 36: convoy.v1.Jobs.List:input_type -> convoy.v1.ListRequest
+	6,  // 37: convoy.v1.Jobs.Status:input_type -> convoy.v1.JobRequest
+	6,  // 38: convoy.v1.Jobs.Watch:input_type -> convoy.v1.JobRequest
+	8,  // 39: convoy.v1.Jobs.Logs:input_type -> convoy.v1.LogsRequest
+	6,  // 40: convoy.v1.Jobs.Cancel:input_type -> convoy.v1.JobRequest
+	7,  // 41: convoy.v1.Jobs.Pause:input_type -> convoy.v1.TurnRequest
+	7,  // 42: convoy.v1.Jobs.Resume:input_type -> convoy.v1.TurnRequest
+	6,  // 43: convoy.v1.Jobs.Model:input_type -> convoy.v1.JobRequest
+	11, // 44: convoy.v1.Jobs.Rows:input_type -> convoy.v1.RowsRequest
+	12, // 45: convoy.v1.Jobs.Cluster:input_type -> convoy.v1.ClusterRequest
+	14, // 46: convoy.v1.Jobs.AddReplica:input_type -> convoy.v1.AddReplicaRequest
+	15, // 47: convoy.v1.Jobs.RemoveReplica:input_type -> convoy.v1.RemoveReplicaRequest
+	16, // 48: convoy.v1.Jobs.TransferLeader:input_type -> convoy.v1.TransferLeaderRequest
+	22, // 49: convoy.v1.Jobs.MissingShards:input_type -> convoy.v1.MissingShardsRequest
+	24, // 50: convoy.v1.Jobs.PutShard:input_type -> convoy.v1.PutShardRequest
+	59, // 51: convoy.v1.Experiments.Label:input_type -> convoy.v1.JobLabel
+	60, // 52: convoy.v1.Experiments.SubmitSweep:input_type -> convoy.v1.SubmitSweepRequest
+	61, // 53: convoy.v1.Experiments.Sweep:input_type -> convoy.v1.SweepRequest
+	61, // 54: convoy.v1.Experiments.WatchSweep:input_type -> convoy.v1.SweepRequest
+	62, // 55: convoy.v1.Experiments.ListSweeps:input_type -> convoy.v1.ListSweepsRequest
+	61, // 56: convoy.v1.Experiments.CancelSweep:input_type -> convoy.v1.SweepRequest
+	26, // 57: convoy.v1.Replicas.Held:input_type -> convoy.v1.HeldRequest
+	30, // 58: convoy.v1.Replicas.FetchGradient:input_type -> convoy.v1.FetchGradientRequest
+	32, // 59: convoy.v1.Replicas.FetchState:input_type -> convoy.v1.FetchStateRequest
+	63, // 60: convoy.v1.Replicas.Acknowledge:input_type -> convoy.v1.Ack
+	11, // 61: convoy.v1.Replicas.FetchRows:input_type -> convoy.v1.RowsRequest
+	6,  // 62: convoy.v1.Replicas.FetchLog:input_type -> convoy.v1.JobRequest
+	29, // 63: convoy.v1.Replicas.FetchCheckpoint:input_type -> convoy.v1.FetchCheckpointRequest
+	35, // 64: convoy.v1.Shards.FetchManifest:input_type -> convoy.v1.FetchManifestRequest
+	37, // 65: convoy.v1.Shards.FetchShard:input_type -> convoy.v1.FetchShardRequest
+	39, // 66: convoy.v1.Shards.StoreManifest:input_type -> convoy.v1.StoreManifestRequest
+	24, // 67: convoy.v1.Shards.StoreShard:input_type -> convoy.v1.PutShardRequest
+	22, // 68: convoy.v1.Shards.Lacking:input_type -> convoy.v1.MissingShardsRequest
+	2,  // 69: convoy.v1.Jobs.Submit:output_type -> convoy.v1.SubmitResponse
+	5,  // 70: convoy.v1.Jobs.List:output_type -> convoy.v1.ListResponse
+	21, // 71: convoy.v1.Jobs.Status:output_type -> convoy.v1.JobStatus
+	21, // 72: convoy.v1.Jobs.Watch:output_type -> convoy.v1.JobStatus
+	9,  // 73: convoy.v1.Jobs.Logs:output_type -> convoy.v1.LogLine
+	21, // 74: convoy.v1.Jobs.Cancel:output_type -> convoy.v1.JobStatus
+	21, // 75: convoy.v1.Jobs.Pause:output_type -> convoy.v1.JobStatus
+	21, // 76: convoy.v1.Jobs.Resume:output_type -> convoy.v1.JobStatus
+	10, // 77: convoy.v1.Jobs.Model:output_type -> convoy.v1.Piece
+	64, // 78: convoy.v1.Jobs.Rows:output_type -> convoy.v1.LedgerRow
+	13, // 79: convoy.v1.Jobs.Cluster:output_type -> convoy.v1.ClusterStatus
+	13, // 80: convoy.v1.Jobs.AddReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 81: convoy.v1.Jobs.RemoveReplica:output_type -> convoy.v1.ClusterStatus
+	13, // 82: convoy.v1.Jobs.TransferLeader:output_type -> convoy.v1.ClusterStatus
+	23, // 83: convoy.v1.Jobs.MissingShards:output_type -> convoy.v1.MissingShardsResponse
+	25, // 84: convoy.v1.Jobs.PutShard:output_type -> convoy.v1.PutShardResponse
+	21, // 85: convoy.v1.Experiments.Label:output_type -> convoy.v1.JobStatus
+	65, // 86: convoy.v1.Experiments.SubmitSweep:output_type -> convoy.v1.SweepRecord
+	65, // 87: convoy.v1.Experiments.Sweep:output_type -> convoy.v1.SweepRecord
+	65, // 88: convoy.v1.Experiments.WatchSweep:output_type -> convoy.v1.SweepRecord
+	66, // 89: convoy.v1.Experiments.ListSweeps:output_type -> convoy.v1.ListSweepsResponse
+	65, // 90: convoy.v1.Experiments.CancelSweep:output_type -> convoy.v1.SweepRecord
+	28, // 91: convoy.v1.Replicas.Held:output_type -> convoy.v1.HeldResponse
+	31, // 92: convoy.v1.Replicas.FetchGradient:output_type -> convoy.v1.GradientPiece
+	33, // 93: convoy.v1.Replicas.FetchState:output_type -> convoy.v1.StatePiece
+	34, // 94: convoy.v1.Replicas.Acknowledge:output_type -> convoy.v1.AckResponse
+	64, // 95: convoy.v1.Replicas.FetchRows:output_type -> convoy.v1.LedgerRow
+	9,  // 96: convoy.v1.Replicas.FetchLog:output_type -> convoy.v1.LogLine
+	10, // 97: convoy.v1.Replicas.FetchCheckpoint:output_type -> convoy.v1.Piece
+	36, // 98: convoy.v1.Shards.FetchManifest:output_type -> convoy.v1.FetchManifestResponse
+	38, // 99: convoy.v1.Shards.FetchShard:output_type -> convoy.v1.FetchShardResponse
+	25, // 100: convoy.v1.Shards.StoreManifest:output_type -> convoy.v1.PutShardResponse
+	25, // 101: convoy.v1.Shards.StoreShard:output_type -> convoy.v1.PutShardResponse
+	23, // 102: convoy.v1.Shards.Lacking:output_type -> convoy.v1.MissingShardsResponse
+	69, // [69:103] is the sub-list for method output_type
+	35, // [35:69] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_jobs_proto_init() }

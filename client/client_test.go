@@ -40,7 +40,8 @@ type fake struct {
 	missing  [][]byte
 	watch    func(stream grpc.ServerStreamingServer[api.JobStatus]) error
 	model    []byte
-	excess   string // sent after the model
+	excess   string         // sent after the model
+	later    *api.JobStatus // sent with the model; may be nil
 	health   *health.Server
 	breaks   int // model and row streams to break in the middle
 	keeper   *keeper
@@ -106,7 +107,7 @@ func (f *fake) Status(ctx context.Context, r *api.JobRequest) (*api.JobStatus, e
 		return nil, status.Errorf(codes.NotFound, "no job %q", r.GetJob())
 	}
 	sum := sha256.Sum256(f.model)
-	return &api.JobStatus{Job: "known", CheckpointSha256: hex.EncodeToString(sum[:])}, nil
+	return &api.JobStatus{Job: "known", CheckpointStep: 4, CheckpointSha256: hex.EncodeToString(sum[:])}, nil
 }
 
 func (f *fake) Watch(_ *api.JobRequest, stream grpc.ServerStreamingServer[api.JobStatus]) error {
@@ -122,7 +123,7 @@ func (f *fake) breaking() bool {
 
 func (f *fake) Model(_ *api.JobRequest, stream grpc.ServerStreamingServer[api.Piece]) error {
 	half := len(f.model) / 2
-	if err := stream.Send(&api.Piece{Data: f.model[:half]}); err != nil {
+	if err := stream.Send(&api.Piece{Data: f.model[:half], Status: f.later}); err != nil {
 		return err
 	}
 	if f.breaking() {
@@ -381,6 +382,18 @@ func TestRowsGoOnWhereTheyBroke(t *testing.T) {
 		t.Errorf("first row %v, %v", row, err)
 	}
 	stop() // must not leak the stream (TestMain)
+}
+
+// The fake's own status names the checkpoint of step 4, but it sends another one.
+func TestModelMayBeNewerThanTheStatusButNotOlder(t *testing.T) {
+	for step, isAccepted := range map[uint64]bool{2: false, 4: false, 6: true} {
+		sent := &api.JobStatus{Job: "known", CheckpointStep: step, CheckpointSha256: digest.Of([]byte("weights of another step")).String()}
+		c := dialFakes(t, hangLimit, &fake{model: []byte("weights"), excess: " of another step", later: sent, breaks: 1})
+		s, err := c.Model(t.Context(), "known", filepath.Join(t.TempDir(), "model.safetensors"))
+		if (err == nil) != isAccepted || isAccepted && s.GetCheckpointStep() != step {
+			t.Errorf("the checkpoint of step %d gives the status %v, and the error %v", step, s, err)
+		}
+	}
 }
 
 func TestModelIsWholeOrNotThere(t *testing.T) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -66,21 +67,24 @@ func replace(path string, fill func(*os.File) error) error {
 // that content is undefined.
 func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.File) (*api.JobStatus, error) {
 	ctx = waiting(ctx)
-	// A newer checkpoint may be recorded between the status and the download.
+	// The coordinator that sends the file may not have stored the newest checkpoint yet.
 	var mismatch error
 	for range 3 {
 		s, err := c.Status(ctx, job)
 		if err != nil {
 			return nil, err
 		}
-		_, sum := s.Checkpoint(best)
+		step, sum := s.Checkpoint(best)
 		switch {
 		case sum == "" && best:
 			return nil, &Error{codes.NotFound, fmt.Sprintf("job %s has no best checkpoint: it has no validation split to choose one, has not ended an epoch, or keeps none (checkpoint.best); ask for its newest checkpoint", job)}
 		case sum == "":
 			return nil, &Error{codes.NotFound, s.NoCheckpoint()}
 		}
-		got, err := c.receive(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, f)
+		got, statusOfFile, err := c.receive(ctx, &api.JobRequest{Job: s.GetJob(), Best: best}, f)
+		if stepOfFile, sumOfFile := statusOfFile.Checkpoint(best); stepOfFile > step { // the job has gone on meanwhile
+			s, sum = statusOfFile, sumOfFile
+		}
 		if err != nil || got == sum {
 			return s, err
 		}
@@ -89,26 +93,26 @@ func (c *Client) WriteModel(ctx context.Context, job string, best bool, f *os.Fi
 	return nil, mismatch
 }
 
-// receive writes the model to f and returns its SHA-256 in hex.
-func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, error) {
+// receive writes the model to f. It returns its SHA-256 in hex, and the status that came with it, or nil.
+func (c *Client) receive(ctx context.Context, req *api.JobRequest, f *os.File) (string, *api.JobStatus, error) {
 	h := sha256.New()
-	err := c.download(ctx, "downloading the model", f, patience{c.timeout, c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
+	s, err := c.download(ctx, "downloading the model", f, patience{c.timeout, c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
 		h.Reset()
 		return r.Model(ctx, req)
 	}, h)
-	return hex.EncodeToString(h.Sum(nil)), err
+	return hex.EncodeToString(h.Sum(nil)), s, err
 }
 
 type pieceStream = grpc.ServerStreamingClient[api.Piece]
 
 // download replaces the content of f with a stream's, which it also writes to copies. If the
-// connection breaks, it opens the stream again and starts over.
+// connection breaks, it opens the stream again and starts over. It returns the stream's api.Piece.Status, or nil.
 func (c *Client) download(ctx context.Context, what string, f *os.File, p patience,
 	open func(context.Context, replica) (pieceStream, error), copies ...io.Writer,
-) error {
+) (s *api.JobStatus, err error) {
 	m, out := newMeter(c.progress, what, 0), io.MultiWriter(append(copies, f)...)
 	restart := func(ctx context.Context, r replica) (pieceStream, error) {
-		m.Done = 0
+		m.Done, s = 0, nil
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return nil, err
 		}
@@ -117,11 +121,14 @@ func (c *Client) download(ctx context.Context, what string, f *os.File, p patien
 		}
 		return open(ctx, r)
 	}
-	err := follow(ctx, c, stream[api.Piece]{restart, func(p *api.Piece) error { return m.write(out, p) }, nil, p})
-	if err == nil {
+	write := func(piece *api.Piece) error {
+		s = cmp.Or(s, piece.GetStatus())
+		return m.write(out, piece)
+	}
+	if err = follow(ctx, c, stream[api.Piece]{restart, write, nil, p}); err == nil {
 		m.finish()
 	}
-	return err
+	return s, err
 }
 
 // write writes a piece of a file and counts it.
@@ -178,7 +185,8 @@ func (c *Client) Shard(ctx context.Context, sha digest.Sum) ([]byte, error) {
 // Backup replaces the content of f with a backup of the cluster. It starts again if the leader
 // changes. With TLS it needs an admin's key.
 func (c *Client) Backup(ctx context.Context, f *os.File) error {
-	return c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
+	_, err := c.download(ctx, "downloading the backup", f, patience{first: c.timeout}, func(ctx context.Context, r replica) (pieceStream, error) {
 		return r.Backup(ctx, &api.BackupRequest{})
 	})
+	return err
 }

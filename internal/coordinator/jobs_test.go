@@ -249,6 +249,9 @@ func (c *cluster) model(id, job string) ([]byte, error) {
 		if err != nil {
 			return file, err
 		}
+		if isFirst := file == nil; isFirst != (piece.GetStatus().GetJob() == job) {
+			return nil, fmt.Errorf("the piece after %d bytes has the status %v, want the job's in the first piece only", len(file), piece.Status)
+		}
 		file = append(file, piece.Data...)
 	}
 }

@@ -27,6 +27,7 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 	if err != nil {
 		return err
 	}
+	ss = &modelStream{ss, j}
 	find := s.replica.NewestCheckpoint
 	if req.GetBest() {
 		find = s.replica.BestCheckpoint
@@ -51,6 +52,18 @@ func (s *jobService) Model(req *api.JobRequest, ss grpc.ServerStreamingServer[ap
 		return s.sendCheckpointFile(path, record.GetSha256(), ss)
 	}
 	return status.Errorf(codes.FailedPrecondition, "no reachable coordinator has the checkpoint of job %s at step %d: start the others and ask again", j.GetJob(), step)
+}
+
+// A modelStream adds the job's status to the first piece of a checkpoint. The client's own status may be outdated,
+// because the call may have waited for memory while the job went on.
+type modelStream struct {
+	grpc.ServerStreamingServer[api.Piece]
+	unsentStatus *api.JobStatus
+}
+
+func (m *modelStream) Send(piece *api.Piece) error {
+	piece.Status, m.unsentStatus = m.unsentStatus, nil
+	return m.ServerStreamingServer.Send(piece)
 }
 
 // relayCheckpointFrom streams a checkpoint from the coordinator m to the client, and checks that its
