@@ -697,8 +697,8 @@ type Piece struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Data      []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`                             // at most 1 MiB
 	FileBytes int64                  `protobuf:"varint,2,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"` // of the whole file; 0 if unknown
-	// Only in the first piece of Jobs.Model: the job's status when the download began. A running job may by then have
-	// a newer checkpoint than an earlier status names.
+	// Only in the first piece of Jobs.Model: the job's status when the download began. Check the file's SHA-256
+	// against this status, because a running job may have written another checkpoint since your last call.
 	Status        *JobStatus `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
